@@ -44,6 +44,32 @@ groups:
           summary: 'The snapshots in {{ $labels.repository }} have stopped, and no log is shipped'
           description: 'Read the log of raft-inspector snapshot follow.'
 
+      # The shipper replaces what is damaged within minutes, so this fires only if it cannot.
+      - alert: RaftBackupDamaged
+        expr: max by (repository) (raft_backup_newest_damaged) == 1
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The newest state in {{ $labels.repository }} cannot be restored'
+          description: 'Read the log of raft-inspector snapshot follow, and run snapshot save --repo.'
+
+      - alert: RaftBackupObjectsLost
+        expr: max by (repository) (raft_backup_damaged_objects) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Objects in {{ $labels.repository }} are damaged or lost'
+          description: 'Check the storage. raft-inspector snapshot list --repo shows what can still be restored.'
+
+      - alert: RaftBackupNotReadBack
+        expr: >-
+          min by (repository) (time() - raft_backup_read_back_timestamp_seconds - (raft_backup_read_back_limit_seconds > 0)) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backup in {{ $labels.repository }} was not read back in time, so damage may be unknown'
+          description: 'Read the log of raft-inspector snapshot follow.'
+
       # The tasks are snapshot, prune and rehearsal.
       - alert: RaftBackupTaskFailed
         expr: min by (repository, task) (raft_backup_task_failed) == 1

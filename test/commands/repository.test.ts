@@ -86,6 +86,29 @@ describe('a backup repository', () => {
     assertFiring({ up: '0x10' }, ['{alertname="RaftBackupNeverSeen"}']);
   });
 
+  it('raises an alert for damage that stays and for a late reading back, and not for a standby', function () {
+    skipWithout(this, programMissing('promtool', '--version'));
+    const readBack = (repository: string, times: string, limit: number) => ({
+      [`raft_backup_read_back_timestamp_seconds{repository="${repository}"}`]: times,
+      [`raft_backup_read_back_limit_seconds{repository="${repository}"}`]: `${limit}x30`,
+    });
+    const series = {
+      'raft_backup_active{repository="healed"}': '1x30',
+      'raft_backup_newest_damaged{repository="healed"}': '0x25 1 1 0 0 0',
+      'raft_backup_newest_damaged{repository="damaged"}': '1x30',
+      'raft_backup_damaged_objects{repository="lossy"}': '2x30',
+      ...readBack('on time', '0+60x30', 720),
+      ...readBack('late', '1x30', 720),
+      ...readBack('standby', '0x30', 0),
+    };
+    const firing = [
+      '{alertname="RaftBackupDamaged",repository="damaged"}',
+      '{alertname="RaftBackupObjectsLost",repository="lossy"}',
+      '{alertname="RaftBackupNotReadBack",repository="late"}',
+    ];
+    assertFiring(series, firing, '30m');
+  });
+
   it('raises an alert for a failed or overdue task, and not for the age of snapshots that are on time', function () {
     skipWithout(this, programMissing('promtool', '--version'));
     const snapshotsOnly = (repository: string, period: number) => ({

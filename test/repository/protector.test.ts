@@ -158,7 +158,7 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
     const binary = path.join(scratch, 'etcd');
     fs.writeFileSync(binary, '#!/bin/sh\necho etcd Version: 3.5.16\n', { mode: 0o755 });
     const program = [process.execPath, script] as const;
-    const rehearsal = { everyMs: HOUR_MS, program, scratch, flags: { binary } };
+    const rehearsal = { everyMs: HOUR_MS, program, tool: '1', scratch, flags: { binary } };
     const { said } = start(makeCluster('own'), 'snapshots', { snapshotEveryMs: 1000, retention: KEEP_ONE, rehearsal });
     await until('a rehearsal', async () => fs.existsSync(begun), 15_000);
     const count = (word: string): number => said().split(word).length;
@@ -180,12 +180,16 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
   });
 
   for (const spoiled of [1, 2])
-    it(`is not called protected once a prune has found ${spoiled} of 2 snapshots damaged`, async () => {
+    it(`takes a snapshot once a prune has found ${spoiled} of 2 equal ones damaged`, async () => {
       await saveTwice(makeCluster('own'));
       for (const { record } of (await readCatalog(store)).backups.slice(0, spoiled))
         store.objects.set(record.object, Buffer.of(2));
-      await start(makeCluster('own'), 'snapshots', { retention: KEEP_ONE }).untilSaid(/the prune has failed/);
-      assert.equal((await judge()).checks.find(({ name }) => name === 'pruning')?.ok, false);
+      const first = start(makeCluster('own'), 'snapshots', { retention: KEEP_ONE });
+      await first.untilSaid(spoiled === 1 ? /pruned/ : /the prune has failed/);
+      await first.stop();
+      assert.equal((await judge()).checks[0]!.ok, spoiled === 1);
+      await start(makeCluster('own'), 'snapshots').untilSaid(/scheduled/);
+      assert.equal((await judge()).checks[0]!.ok, true);
     });
 
   describe('the verdict on a shipper', () => {

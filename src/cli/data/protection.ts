@@ -1,12 +1,13 @@
 // What `doctor --repo` and `snapshot list --repo` say about the protection of a cluster.
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { command } from '../../engine/model/command.ts';
-import { checkStatus, type DoctorCheck, overallState, warning, wrong } from '../../engine/model/doctor-check.ts';
+import { checkStatus, type DoctorCheck, overallState, wrong } from '../../engine/model/doctor-check.ts';
 import { readCatalog } from '../../engine/workflows/repository/catalog.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { findKnownRecord } from '../../engine/workflows/repository/history/admission.ts';
 import { isStranger } from '../../engine/workflows/repository/history/placement.ts';
 import type { Catalog } from '../../engine/workflows/repository/history/types.ts';
+import { checkFindings } from '../../engine/workflows/repository/protection/losses.ts';
 import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { checkedAnswer, checkRows } from '../render/doctor.ts';
@@ -29,26 +30,22 @@ export async function examineRepository(repo: string, cluster?: ExaminedCluster)
   const store = await openRepository(repo);
   const catalog = await readCatalog(store);
   const found = await readProtection(store, catalog);
-  const damage = catalog.findings
-    .filter(({ severity }) => severity !== 'info')
-    .map(({ severity, file, message, fix }) =>
-      (severity === 'error' ? wrong : warning)('repository', file === null ? message : `${file}: ${message}`, fix),
-    );
-  const checks = [...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks, ...damage];
+  const judged = checkFindings(catalog);
+  const own = [...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];
+  const checks = [...own, ...judged.map(({ check }) => check)];
   const { data: protection, findings } = checkedAnswer({ ...found, checks });
   const state = overallState(checks);
-  const verdict =
-    state === 'ill'
-      ? 'UNPROTECTED'
-      : checks.some((check) => checkStatus(check) === 'warning')
-        ? 'WARNING'
-        : 'PROTECTED';
+  const present = [...own, ...judged.flatMap(({ check, loss }) => (loss === undefined ? [check] : []))];
+  const isWarned = present.some((check) => checkStatus(check) === 'warning');
+  const verdict = state === 'ill' ? 'UNPROTECTED' : isWarned ? 'WARNING' : 'PROTECTED';
+  const hasLostPoints = state !== 'ill' && judged.some(({ loss }) => loss === 'earlier points lost');
+  const subject = hasLostPoints ? `${repo}, earlier points lost` : repo;
   return {
     data: { state, repository: repo, protection },
     findings,
     next: catalog.backups.length === 0 ? [] : [command('snapshot list', [], { repo })],
     screen: (style) => [
-      ...head(style, verdict, repo, findKnownRecord(catalog)?.fork ?? findKnownRecord(catalog)?.product),
+      ...head(style, verdict, subject, findKnownRecord(catalog)?.fork ?? findKnownRecord(catalog)?.product),
       ...protectionLines(protection, style),
     ],
   };

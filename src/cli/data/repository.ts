@@ -5,7 +5,10 @@ import { type Finding, finding } from '../../engine/model/finding.ts';
 import { asSentence, counted, showDuration, showSize, showTime } from '../../engine/model/measure-words.ts';
 import { readExistingCatalog } from '../../engine/workflows/repository/catalog.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
+import { newAttempt } from '../../engine/workflows/repository/attempts/attempt.ts';
+import { Recorder } from '../../engine/workflows/repository/attempts/recorder.ts';
 import { type Catalog, isFuture } from '../../engine/workflows/repository/history/types.ts';
+import { listAdvisedFindings } from '../../engine/workflows/repository/protection/losses.ts';
 import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
 import type { SnapshotRecord } from '../../engine/workflows/repository/record.ts';
 import { fetchBackup, type FetchedBackup, type FetchOptions } from '../../engine/workflows/repository/fetch.ts';
@@ -23,6 +26,8 @@ interface RestorableRange {
   lastIndex: number;
   clusterId: string | null;
   timeline: number;
+  /** When its last entry was first seen. Set only if nothing proves that the backup is complete after `to`. */
+  seenAt?: string;
 }
 
 export interface RepositoryData {
@@ -31,7 +36,7 @@ export interface RepositoryData {
   ranges: RestorableRange[];
   snapshots: SnapshotRecord[];
   protection?: Protection;
-  verified?: Omit<RepositoryVerification, 'findings'>;
+  verified?: Omit<RepositoryVerification, 'findings' | 'catalog'>;
 }
 
 export async function fetchFrom(location: string, options: FetchOptions): Promise<FetchedBackup> {
@@ -42,7 +47,7 @@ export async function listRepository(repo: string): Promise<Answer<RepositoryDat
   const store = await openRepository(repo);
   const catalog = await readExistingCatalog(store);
   const data = { ...describeCatalog(repo, catalog), protection: await readProtection(store, catalog) };
-  const { findings } = catalog;
+  const findings = listAdvisedFindings(catalog);
   return {
     data,
     findings,
@@ -54,15 +59,15 @@ export async function listRepository(repo: string): Promise<Answer<RepositoryDat
 export async function checkRepository(
   repo: string,
   options: FetchOptions,
-  maxAgeMs = Infinity,
+  { tool, maxAgeMs = Infinity }: { tool: string; maxAgeMs: number | undefined },
 ): Promise<Answer<RepositoryData>> {
   const store = await openRepository(repo);
-  const catalog = await readExistingCatalog(store);
+  const recorder = new Recorder(store, newAttempt('verification', 'manual', tool));
+  const { catalog, findings, ...verified } = await verifyRepository(store, recorder, options);
+  findings.push(...recorder.findings);
   const newestMs = catalog.timelines.flatMap(({ ranges }) => ranges)[0]?.to.atMs ?? 0;
   const ageMs = catalog.nowMs - newestMs;
   const isAgeUnknown = maxAgeMs !== Infinity && isFuture(newestMs, catalog.nowMs);
-  const { findings: damage, ...verified } = await verifyRepository(store, catalog, options);
-  const findings = [...catalog.findings.filter(({ file }) => !damage.some((each) => each.file === file)), ...damage];
   const verdict = isDamaged(findings) ? 'BAD' : verified.undecrypted > 0 || isAgeUnknown ? 'UNVERIFIABLE' : 'VERIFIED';
   if (ageMs > maxAgeMs)
     findings.push(
@@ -91,13 +96,14 @@ function describeCatalog(repository: string, { timelines, backups }: Catalog): R
   return {
     repository,
     ranges: timelines.flatMap(({ number: timeline, ranges }) =>
-      ranges.map(({ from, to, clusterId }) => ({
+      ranges.map(({ from, to, seenMs, clusterId }) => ({
         from: iso(from.atMs),
         to: iso(to.atMs),
         firstIndex: from.index,
         lastIndex: to.index,
         clusterId,
         timeline,
+        ...(seenMs !== undefined && { seenAt: iso(seenMs) }),
       })),
     ),
     snapshots: backups.flatMap(({ record, defect, timeline }) =>
@@ -119,6 +125,11 @@ function* repositoryLines(verdict: string, data: RepositoryData, findings: reado
   yield* table(style, ranges, [
     { header: 'RESTORABLE FROM', cell: ({ from }) => showTime(from, 'up') },
     { header: 'TO', cell: ({ from, to }) => (from === to ? 'only that moment' : showTime(to, 'up')) },
+    {
+      header: 'UNPROVEN TO',
+      cell: ({ seenAt }) => (seenAt === undefined ? null : showTime(seenAt)),
+      when: ranges.some(({ seenAt }) => seenAt !== undefined),
+    },
     { header: 'ENTRIES', cell: ({ firstIndex, lastIndex }) => [...new Set([firstIndex, lastIndex])].join('-') },
     { header: 'TIMELINE', cell: ({ timeline }) => timeline, when: hasTimelines },
     { header: 'CLUSTER', cell: ({ clusterId }) => clusterId, drop: 1 },

@@ -281,7 +281,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
       : new UnreachableError(late, `Run it again with a longer ${flag}`);
   }
 
-  private endEarly(reason: EarlyEnd): void {
+  protected endEarly(reason: EarlyEnd): void {
     void this.fail(this.earlyError(reason)).finally(() => process.exit());
   }
 }

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { repoFlag } from '../../cli/data/flags.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
@@ -18,7 +19,7 @@ import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/workflows/drill/page.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
-import { SNAPSHOT_REHEARSAL } from '../../engine/model/drill-names.ts';
+import { SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../engine/model/drill-names.ts';
 import { command, type Command, type CommandFlags, commandText, placeholder } from '../../engine/model/command.ts';
 
 /** The fields of a record that the list of runs includes. */
@@ -52,11 +53,20 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
   static override summary = 'Show past drills, their trends, and which ones are due';
   static override description = `Lists the results of earlier runs. A drill is due if it has never passed, or if it last
 passed more than --max-age ago. You get a warning if a measured time is more than 50% above the median of earlier runs,
-even if it is within its limit. The results of snapshot rehearse are listed as the drill snapshot-rehearsal.`;
-  static override examples = ['', '--due --scenario quorum-loss-3 --max-age 30d'];
-  static override commonFlags = ['scenario', 'due', 'max-age', 'history'];
+even if it is within its limit. The results of snapshot rehearse are listed as the drill snapshot-rehearsal.
+
+With --repo, it shows the history that a backup repository keeps of its manual and scheduled rehearsals. A rehearsal is
+then also due if the timeline, the age recipients or the seal have changed since. The runs of snapshot verify are listed
+as snapshot-verification, which is due only if --scenario names it.`;
+  static override examples = [
+    '',
+    '--due --scenario quorum-loss-3 --max-age 30d',
+    '--repo s3://backups/etcd --due --max-age 8d',
+  ];
+  static override commonFlags = ['scenario', 'due', 'max-age', 'history', 'repo'];
   static override flags = {
     history: historyFlag(),
+    repo: { ...repoFlag, exclusive: ['history'] },
     scenario: textFlag('<name>', 'Show only this drill'),
     due: Flags.boolean({ summary: 'Exit 10 if a drill is due (for cron or a systemd timer)' }),
     'max-age': durationFlag({ summary: `Age at which a drill is due again (default ${DUE_AFTER_DAYS}d)` }),
@@ -64,7 +74,9 @@ even if it is within its limit. The results of snapshot rehearse are listed as t
 
   protected async execute(): Promise<Answer<DrillHistoryReport>> {
     const { flags } = await this.parse(DrillHistory);
-    const { records, findings } = readHistory(flags.history);
+    const { repo } = flags;
+    const { records, findings, outdated } =
+      repo === undefined ? { ...readHistory(flags.history), outdated: undefined } : await readRepository(repo);
     const wanted = records.filter((record) => flags.scenario === undefined || record.scenario === flags.scenario);
     const now = new Date();
     for (const run of wanted.filter((run) => isAhead(run, now)))
@@ -76,8 +88,10 @@ even if it is within its limit. The results of snapshot rehearse are listed as t
           { fix: 'Correct the clock, and run the drill again' },
         ),
       );
-    const standings = summarizeHistory(wanted, now, flags['max-age'] ?? DUE_AFTER_DAYS * DAY_MS);
-    const missing = standings.length > 0 ? [] : [flags.scenario ?? 'quorum-loss-3'];
+    const judged = wanted.filter(({ scenario }) => scenario !== SNAPSHOT_VERIFICATION || scenario === flags.scenario);
+    const standings = summarizeHistory(judged, now, flags['max-age'] ?? DUE_AFTER_DAYS * DAY_MS, outdated);
+    const missing =
+      standings.length > 0 ? [] : [flags.scenario ?? (repo === undefined ? 'quorum-loss-3' : SNAPSHOT_REHEARSAL)];
     const due = [
       ...new Set([...missing, ...standings.filter((standing) => standing.isDue).map((standing) => standing.scenario)]),
     ];
@@ -90,15 +104,16 @@ even if it is within its limit. The results of snapshot rehearse are listed as t
             'drill-regression',
             'warn',
             `${standing.scenario}: ${measure} of ${standing.lastId} is ${percent} % above the median of earlier runs`,
-            { fix: compareCommand(standing, wanted, kept) },
+            { fix: repo === undefined ? compareCommand(standing, wanted, kept) : '' },
           ),
         );
     const late = standings.filter(({ isDue }) => isDue);
     const { catalogue } = await import('../../engine/workflows/drill/scenarios/index.ts');
-    const run = (drill: string): Command =>
-      drill === SNAPSHOT_REHEARSAL
-        ? command('snapshot rehearse', [placeholder('snapshot')], kept)
-        : command('drill run', [drill], kept);
+    const run = (drill: string): Command => {
+      if (drill === SNAPSHOT_VERIFICATION && repo !== undefined) return command('snapshot verify', [], { repo });
+      if (drill !== SNAPSHOT_REHEARSAL) return command('drill run', [drill], kept);
+      return command('snapshot rehearse', repo === undefined ? [placeholder('snapshot')] : [], { ...kept, repo });
+    };
     // A drill that used other servers or another size than the built-in one is repeated from its record.
     const isNamed = ({ scenario, engine, nodes }: DrillSummary): boolean =>
       engine === PRACTICE_ENGINE && catalogue().some((drill) => drill.name === scenario && drill.nodes === nodes);
@@ -118,7 +133,7 @@ even if it is within its limit. The results of snapshot rehearse are listed as t
       next: again.slice(0, 3),
       *screen(style) {
         yield* drillHistoryScreen(
-          { standings, runs: wanted, due: [...missing, ...shownDue], directory: flags.history },
+          { standings, runs: wanted, due: [...missing, ...shownDue], directory: repo ?? flags.history },
           style,
         );
         // Regressions have a line of their own there.
@@ -129,6 +144,17 @@ even if it is within its limit. The results of snapshot rehearse are listed as t
       },
     };
   }
+}
+
+async function readRepository(repo: string) {
+  const { openRepository } = await import('../../engine/workflows/repository/open.ts');
+  const { readRepositoryHistory } = await import('../../engine/workflows/drill/repository-history.ts');
+  return readRepositoryHistory(await openRepository(repo), (kind, isEncrypted) => {
+    const flags = { repo, identity: isEncrypted ? placeholder('file') : undefined };
+    return kind === 'rehearsal'
+      ? commandText('snapshot rehearse', [], flags)
+      : commandText('snapshot verify', [], flags);
+  });
 }
 
 function toListedRun(record: DrillRecord): ListedRun {

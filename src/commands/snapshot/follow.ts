@@ -13,6 +13,7 @@ import { showSize, showTime } from '../../engine/model/measure-words.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { showDestination } from '../../engine/workflows/repository/destination.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { encryptTo } from '../../engine/workflows/repository/encryption.ts';
 import { PinnedStore } from '../../engine/workflows/repository/pinned-store.ts';
@@ -143,7 +144,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
       rehearsal:
         everyMs === undefined
           ? undefined
-          : { everyMs, program: toolProgram(this.config.root), scratch, flags: passedOn },
+          : { everyMs, program: toolProgram(this.config.root), tool: this.config.version, scratch, flags: passedOn },
     };
   }
 }
@@ -171,6 +172,8 @@ function checkFlags(flags: FlagValues, directory: string | undefined): void {
 
 function describeEvent(event: ProtectEvent): string {
   switch (event.event) {
+    case 'destination':
+      return showDestination(event);
     case 'snapshot':
       if (event.reason === 'scheduled') return `Stored a snapshot at entry ${event.index}.`;
       return `Stored a snapshot at entry ${event.index}, because ${REASONS[event.reason]}. Shipping the log after it.`;

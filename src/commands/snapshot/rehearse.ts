@@ -1,39 +1,55 @@
+import { once } from 'node:events';
 import path from 'node:path';
 import { Args } from '@oclif/core';
-import { givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
+import { givenFlags, textFlag, textsFlag, type Values } from '../../cli/flags/common.ts';
 import { keysFrom } from '../../cli/flags/encryption.ts';
 import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
 import { type Answer, BaseCommand, type EarlyEnd } from '../../cli/frame/base-command.ts';
+import { showWarning } from '../../cli/frame/output-options.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { describeRegression } from '../../cli/render/drill.ts';
 import { snapshotRehearsalLines } from '../../cli/render/rehearsal.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
-import { command, commandText, formatCommand } from '../../engine/model/command.ts';
+import { command, type CommandFlags, commandText, formatCommand } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { withLocalCopies } from '../../engine/sites/paths/remote-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { findRegressions, keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
-import { recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
-import { rehearseSnapshot } from '../../engine/operations/rehearse/rehearse-snapshot.ts';
+import { DEFAULT_LABEL, recordOfFailure, recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
+import type { Attempt } from '../../engine/workflows/repository/attempts/attempt.ts';
+import { rehearseSnapshot, type SnapshotRehearsalOptions } from '../../engine/operations/rehearse/rehearse-snapshot.ts';
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
-import { repoRestoreFlags, requireFileOrRepo } from '../../cli/data/flags.ts';
-import { planFromFlags } from '../../cli/data/replay.ts';
+import { replayOptions, repoRestoreFlags, requireFileOrRepo, targetFlags } from '../../cli/data/flags.ts';
 
 /** `drillId` names the record in the history. It is null if the product of a damaged file is unknown. */
 export type SnapshotRehearseData = SnapshotRehearsal & { drillId: string | null };
 
-const DEFAULT_LABEL = 'backup';
+type FlagValues = Values<typeof SnapshotRehearse.flags>;
+
+interface Rehearsed {
+  readonly report: SnapshotRehearsal;
+  readonly findings: readonly Finding[];
+  /** As the history of the repository has it. */
+  readonly attempt?: Attempt;
+}
+
+/** After Ctrl-C or the time limit, the repository gets this long to take the record of that. */
+const RECORD_MS = 2000;
 
 export default class SnapshotRehearse extends BaseCommand<SnapshotRehearseData> {
   static override summary = 'Test a backup by starting a real server on a restored copy';
   static override description = `Restores the snapshot into a temporary directory, starts the product's own server
 there, compares its state with the snapshot, and writes to it. The server is cut off from other machines, and everything
 is removed afterwards. The result goes into the drill history, so drill history --due can tell you when the next test is
-due. With --repo, it restores the newest state of a backup repository, log included.
+due.
+
+With --repo, it restores the newest state of a backup repository, log included. The attempt and any damage that it finds
+are added to the repository's history, if you may write there. --before, --until and --timeline choose another state,
+which then does not count as a proof of the newest one.
 
 etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows
 only that Vault opens the restored storage. No key is stored.
@@ -43,6 +59,7 @@ because the server program is not installed or Vault stayed sealed.`;
   static override examples = [
     'backup.db',
     '--repo s3://backups/etcd --identity key.txt',
+    '--repo s3://backups/etcd --before 2026-03-14T09:30:00Z',
     "vault.snap --unseal-command ./unseal.sh --check 'vault kv get kv/canary'",
     'backup.db --binary /opt/etcd-3.5.16/etcd --scratch /mnt/big --label prod',
   ];
@@ -55,53 +72,51 @@ because the server program is not installed or Vault stayed sealed.`;
     history: historyFlag('Directory of past drills, where the result is stored'),
     label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),
     ...repoRestoreFlags,
+    until: { ...targetFlags.until, dependsOn: ['repo'] },
+    before: { ...targetFlags.before, dependsOn: ['repo'] },
     ...rehearsalFlags,
   };
 
   private endedBy: InspectorError | null = null;
+  private isRecording = false;
+  private readonly endedEarly = new AbortController();
 
   protected async execute(): Promise<Answer<SnapshotRehearseData>> {
     const { args, flags } = await this.parse(SnapshotRehearse);
     const overrides = [...this.checkOverrides(OVERRIDES['snapshot rehearse'])];
-    requireFileOrRepo(args.snapshot !== undefined, flags);
-    refuseRepositoryWithLog(args.snapshot);
-    const { label = DEFAULT_LABEL } = flags;
+    const { snapshot: given } = args;
+    requireFileOrRepo(given !== undefined, flags);
+    refuseRepositoryWithLog(given);
+    const { label = DEFAULT_LABEL, repo } = flags;
     if (!/^[\w.-]{1,64}$/.test(label))
       throw new UsageError('--label is not a valid name', 'Use up to 64 letters, digits, dots and hyphens');
-    const run = { root: this.config.root, timeoutMs: this.globals.timeout, clearProgress: () => this.clearProgress() };
-    const options = { ...rehearsalOptions(flags, run), ...keysFrom(flags), overrides, checks: flags.check };
+    const prepared = this.readOptions(flags, overrides);
     const past = readHistory(flags.history);
     makeDirectory(flags.history, '--history');
-
-    const { progress } = this;
-    const { snapshot: given } = args;
     const isLocal = given !== undefined && parseHostPath(given) === null;
-    const replayed: Finding[] = [];
-    const openRepository = async () => {
-      const replay = await planFromFlags(undefined, flags, { progress, overrides });
-      replayed.push(...(replay?.findings ?? []));
-      return replay;
-    };
-    const openReplay = given === undefined ? openRepository : undefined;
-    const found = await withLocalCopies([given ?? '.'], ([file]) =>
-      rehearseSnapshot({ ...options, file, openReplay, progress }),
-    );
-    // Ctrl-C also reaches the server, and its end must not be recorded as a failure of the backup.
-    if (this.endedBy !== null) throw this.endedBy;
-    const report = isLocal || given === undefined ? found : { ...found, snapshot: { ...found.snapshot, path: given } };
-
-    const again = command('snapshot rehearse', [isLocal ? path.resolve(given) : given], {
+    const repeated: CommandFlags<'snapshot rehearse'> = {
       ...givenFlags(SnapshotRehearse.flags, flags),
       'unseal-command': hiddenCommand(flags['unseal-command']),
       'encryption-key-command': hiddenCommand(flags['encryption-key-command']),
       override: overrides,
-    });
-    const stored = { label, command: formatCommand(again), tool: this.config.version };
-    const record = recordOfRehearsal(report, stored, past.records);
+    };
+    const again = command('snapshot rehearse', [isLocal ? path.resolve(given) : given], repeated);
+    const run = { label, command: formatCommand(again), tool: this.config.version };
+
+    const keepFailure = (attempt: Attempt): void => {
+      const record = recordOfFailure(attempt, { ...run, repository: repo ?? '' }, past.records);
+      if (record !== null) keepRecord(flags.history, record);
+    };
+    const { report, findings, attempt } =
+      repo === undefined
+        ? await this.rehearseFile(given ?? '', prepared.options)
+        : await this.rehearseRepository(repo, prepared, keepFailure);
+
+    const record = recordOfRehearsal(report, { ...run, attempt }, past.records);
     const recordFile = record === null ? null : keepRecord(flags.history, record);
     const kept = givenFlags({ history: SnapshotRehearse.flags.history }, flags);
     const warnings = [
-      ...replayed,
+      ...findings,
       ...past.findings,
       ...(record === null ? [] : findRegressions(record, past.records)).map((regression) =>
         finding('drill-regression', 'warn', describeRegression(regression), {
@@ -125,7 +140,64 @@ because the server program is not installed or Vault stayed sealed.`;
     };
   }
 
+  private readOptions(flags: FlagValues, overrides: string[]) {
+    const { progress } = this;
+    const { identity, timeline } = flags;
+    const run = { root: this.config.root, timeoutMs: this.globals.timeout, clearProgress: () => this.clearProgress() };
+    const shared = { ...keysFrom(flags), overrides, progress };
+    return {
+      options: { ...rehearsalOptions(flags, run), ...shared, checks: flags.check },
+      fetch: { ...replayOptions(flags), ...shared, identity, timeline },
+    };
+  }
+
+  private async rehearseFile(given: string, options: Omit<SnapshotRehearsalOptions, 'file'>): Promise<Rehearsed> {
+    const found = await withLocalCopies([given], ([file]) => rehearseSnapshot({ ...options, file }));
+    // Ctrl-C also reaches the server, and its end must not be recorded as a failure of the backup.
+    if (this.endedBy !== null) throw this.endedBy;
+    const snapshot = parseHostPath(given) === null ? found.snapshot : { ...found.snapshot, path: given };
+    return { report: { ...found, snapshot }, findings: [] };
+  }
+
+  private async rehearseRepository(
+    repo: string,
+    { options, fetch }: ReturnType<SnapshotRehearse['readOptions']>,
+    keepFailure: (attempt: Attempt) => void,
+  ): Promise<Rehearsed> {
+    const { beginRehearsal } = await import('../../cli/data/rehearsal.ts');
+    const hasTarget = (fetch.until ?? fetch.beforeMs ?? fetch.timeline) !== undefined;
+    const repository = await beginRehearsal(repo, { tool: this.config.version, hasTarget });
+    this.isRecording = true;
+    const findings: Finding[] = [];
+    const openReplay = async () => {
+      const replay = await repository.openReplay(fetch);
+      findings.push(...replay.findings);
+      return replay;
+    };
+    try {
+      const report = await Promise.race([
+        rehearseSnapshot({ ...options, file: repo, openReplay }),
+        once(this.endedEarly.signal, 'abort').then(() => null),
+      ]);
+      if (report === null || this.endedBy !== null) throw this.endedEarly.signal.reason;
+      const attempt = await repository.endWith(report);
+      return { report, findings: [...findings, ...repository.recorder.findings], attempt };
+    } catch (error) {
+      const attempt = await repository.failWith(this.endedBy ?? error);
+      if (attempt.outcome !== 'interrupted') keepFailure(attempt);
+      for (const { message } of repository.recorder.findings) showWarning(message);
+      throw this.endedBy ?? error;
+    }
+  }
+
   protected override earlyError(reason: EarlyEnd): InspectorError {
-    return (this.endedBy = super.earlyError(reason));
+    return (this.endedBy ??= super.earlyError(reason));
+  }
+
+  /** The rehearsal of a repository ends by itself, so that it can record why. */
+  protected override endEarly(reason: EarlyEnd): void {
+    if (!this.isRecording || this.endedBy !== null) return super.endEarly(reason);
+    this.endedEarly.abort(this.earlyError(reason));
+    setTimeout(() => super.endEarly(reason), RECORD_MS).unref();
   }
 }

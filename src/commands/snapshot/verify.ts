@@ -28,14 +28,15 @@ const SHOWN_FIXES = [AGE_UNKNOWN, 'snapshot-unverifiable'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData | RepositoryData> {
   static override summary = 'Check that a snapshot is intact';
-  static override description = `Reads the whole snapshot and checks its checksums, structure and content. It writes
-nothing and starts no server. To prove that a server can run on it, use snapshot rehearse.
+  static override description = `Reads the whole snapshot and checks its checksums, structure and content. It changes
+no backup and starts no server. To prove that a server can run on it, use snapshot rehearse.
 
 The age is taken from the snapshot itself. An etcd snapshot has a time only if snapshot save took it, or if its name
 contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>. Otherwise the time of the file is used, with a warning,
 because a copied file looks newer than it is. --require-recorded-age makes that an error (exit 3).
 
-With --repo, it reads every snapshot and the whole log of a backup repository.
+With --repo, it reads every snapshot and the whole log of a backup repository. The attempt and any damage that it finds
+are added to the repository's history, if you may write there. A running shipper then replaces what is damaged.
 
 Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, or if its
 encryption key is missing.`;
@@ -71,7 +72,8 @@ encryption key is missing.`;
           'For a repository, preview snapshot restore --repo --replay',
         );
       const options = { identity: flags.identity, progress: this.progress, ...keysFrom(flags) };
-      return (await import('../../cli/data/repository.ts')).checkRepository(flags.repo, options, flags['max-age']);
+      const { checkRepository } = await import('../../cli/data/repository.ts');
+      return checkRepository(flags.repo, options, { tool: this.config.version, maxAgeMs: flags['max-age'] });
     }
     const nowMs = Date.now();
     const against =

@@ -19,3 +19,5 @@ export function isGrowPhase(name: string): boolean {
 
 /** The scenario under which `snapshot rehearse` appears in the history. */
 export const SNAPSHOT_REHEARSAL = 'snapshot-rehearsal';
+/** The same for `snapshot verify`, which only the history of a repository has. */
+export const SNAPSHOT_VERIFICATION = 'snapshot-verification';

@@ -133,6 +133,8 @@ export const drillRecordSchema = z.object({
   cluster: z.object({ id: z.string(), command: z.string() }).nullable().default(null),
   /** Set for the rehearsal of a snapshot. `cluster` then holds its label and its command. */
   backup: z.object({ path: z.string(), bytes: count, takenAt: maybeText }).optional(),
+  /** Set for the rehearsal of a point or a timeline that the operator chose. It says nothing about the newest state. */
+  isChosenPoint: z.boolean().optional(),
   electionMs: z.number().nullable(),
   /**
    * Set if the leader was stopped gracefully, or by a command of the operator's. It may then have handed its role over,

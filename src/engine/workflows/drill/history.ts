@@ -253,7 +253,7 @@ export interface DrillSummary extends Pick<DrillRecord, 'scenario' | 'engine' | 
   readonly lastVerdict: DrillRecord['verdict'];
   /** RFC 3339 in UTC, or null if it has never passed. */
   readonly lastGoodAt: string | null;
-  /** An RFC 3339 date, or null if it has never passed or its latest backup has failed. */
+  /** An RFC 3339 date, or null if it has never passed, its latest backup has failed, or its proof no longer counts. */
   readonly dueOn: string | null;
   readonly isDue: boolean;
   readonly lastRtoMs: number | null;
@@ -261,11 +261,15 @@ export interface DrillSummary extends Pick<DrillRecord, 'scenario' | 'engine' | 
   readonly regressions: readonly Regression[];
 }
 
-/** Summarizes each kind of drill in the history, and decides whether it is due. */
+/**
+ * Summarizes each kind of drill in the history, and decides whether it is due.
+ * @param outdated The ids of the runs that have passed, and no longer count.
+ */
 export function summarizeHistory(
   records: readonly DrillRecord[],
   now: Date,
   maxAgeMs: number = DUE_AFTER_DAYS * DAY_MS,
+  outdated: ReadonlySet<string> = new Set(),
 ): DrillSummary[] {
   const kinds = new Map<string, DrillRecord[]>();
   for (const record of records) {
@@ -273,13 +277,15 @@ export function summarizeHistory(
     kinds.set(key, [...(kinds.get(key) ?? []), record]);
   }
   return [...kinds.values()].flatMap((runs) => {
-    const last = runs.at(-1);
+    const last = runs.findLast((run) => run.isChosenPoint !== true) ?? runs.at(-1);
     if (last === undefined) return [];
+    const decided = runs.filter((run) => run.verdict !== 'could-not-run' && run.isChosenPoint !== true);
     // A run that a wrong clock dated in the future would postpone the next one by as much.
-    const good = runs.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
+    const good = decided.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
     // An earlier backup that passed is no comfort when the latest one is no good.
-    const isBadBackup = last.backup !== undefined && last.verdict === 'fail';
-    const dueAt = good === undefined || isBadBackup ? null : Date.parse(good.startedAt) + maxAgeMs;
+    const isBadBackup = last.backup !== undefined && decided.at(-1)?.verdict === 'fail';
+    const counts = good !== undefined && !isBadBackup && !outdated.has(good.drillId);
+    const dueAt = counts ? Date.parse(good.startedAt) + maxAgeMs : null;
     const rtos = runs.slice(-TREND_RUNS).flatMap((run) => (run.rtoMs === null ? [] : [run.rtoMs]));
     return {
       scenario: last.scenario,

@@ -1,21 +1,53 @@
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import os from 'node:os';
-import { FINISHED_CHECK, SNAPSHOT_REHEARSAL } from '../../model/drill-names.ts';
+import { FINISHED_CHECK, SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../model/drill-names.ts';
 import type { DrillRecord } from '../../model/drill-record.ts';
 import { asSentence, showDuration, showSize, showTime } from '../../model/measure-words.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { SnapshotRehearsal } from '../../model/verify-report.ts';
 import { operatorName } from '../../operations/steps/operator.ts';
 import { listFacts } from '../../report/parts.ts';
+import { type Attempt, describeOutcome, endOf, type Outcome, startOf } from '../repository/attempts/attempt.ts';
+
+export const DEFAULT_LABEL = 'backup';
 
 const VERDICTS = { pass: 'pass', fail: 'fail', unverifiable: 'could-not-run' } as const;
+const OUTCOMES: Readonly<Partial<Record<Outcome, DrillRecord['verdict']>>> = {
+  passed: 'pass',
+  'check-failed': 'fail',
+  damaged: 'fail',
+  failed: 'fail',
+};
 
 export interface RehearsalRun {
   /** Tells the backups of several clusters apart in one history. */
   readonly label: string;
   /** The command that repeats the rehearsal. */
   readonly command: string;
-  readonly tool: string;
+}
+
+/** What differs between the records of backups. */
+interface BackupRun extends RehearsalRun, Pick<DrillRecord, 'drillId' | 'scenario' | 'engine' | 'verdict' | 'tool'> {
+  readonly startedAt: string;
+  readonly durationMs: number;
+  readonly restoreMs: number | null;
+  readonly detail: string;
+  readonly backup: NonNullable<DrillRecord['backup']>;
+  readonly isChosenPoint: boolean;
+  readonly phases: readonly { name: string; ok: boolean; atMs: number; durationMs: number }[];
+  readonly checks: DrillRecord['checks'];
+  readonly statement: string[];
+  readonly provenance: Parameters<typeof listFacts>[0];
+}
+
+/** The last rehearsal with this label. */
+function findLastRehearsal(past: readonly DrillRecord[], label: string): DrillRecord | undefined {
+  return past.findLast(({ scenario, cluster }) => scenario === SNAPSHOT_REHEARSAL && cluster?.id === label);
+}
+
+/** An attempt has the same id in the repository and in a directory of past runs. */
+export function idOfAttempt(attempt: Attempt): string {
+  return `${new Date(startOf(attempt)).toISOString().slice(0, 10)}-${hash('sha256', attempt.id, 'hex').slice(0, 8)}`;
 }
 
 /**
@@ -24,45 +56,105 @@ export interface RehearsalRun {
  */
 export function recordOfRehearsal(
   rehearsal: SnapshotRehearsal,
-  { label, command, tool }: RehearsalRun,
+  { attempt, ...run }: RehearsalRun & { readonly tool: string; readonly attempt?: Attempt | undefined },
   past: readonly DrillRecord[],
 ): DrillRecord | null {
-  const { verdict, snapshot, startedAt, durationMs, restoreMs, detail } = rehearsal;
-  const engine =
-    rehearsal.product ??
-    past.findLast(({ scenario, cluster }) => scenario === SNAPSHOT_REHEARSAL && cluster?.id === label)?.engine;
+  const { snapshot, startedAt } = rehearsal;
+  const engine = rehearsal.product ?? findLastRehearsal(past, run.label)?.engine;
   if (engine === undefined) return null;
-  const phases = rehearsal.phases.map(({ name, ok, atMs, durationMs }) => ({
-    name,
-    ok,
-    fromMs: atMs,
-    toMs: atMs + durationMs,
-  }));
-  const checks = rehearsal.checks.map(({ name, ok, detail }) => ({ name, ok, detail }));
-  if (verdict !== 'pass' && !checks.some(({ ok }) => ok === false))
-    checks.push({ name: FINISHED_CHECK, ok: verdict === 'fail' ? false : null, detail });
-  const provenance = {
-    tool: `raft-inspector ${tool}`,
-    engine: rehearsal.server,
-    snapshot: `${snapshot.path}, ${snapshot.format}, ${snapshot.bytes} bytes, last entry ${snapshot.index ?? 'unknown'}`,
-    isolation: rehearsal.isolation?.detail ?? null,
-    command,
-    host: `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`,
-    initiator: operatorName(),
-  };
-  return hideSecretsIn({
-    drillId: `${startedAt.slice(0, 10)}-${randomBytes(4).toString('hex')}`,
+  return buildRecord({
+    ...rehearsal,
+    ...run,
+    drillId:
+      attempt === undefined ? `${startedAt.slice(0, 10)}-${randomBytes(4).toString('hex')}` : idOfAttempt(attempt),
     scenario: SNAPSHOT_REHEARSAL,
     engine,
+    verdict: VERDICTS[rehearsal.verdict],
+    backup: { path: snapshot.path, bytes: snapshot.bytes, takenAt: snapshot.takenAt },
+    isChosenPoint: attempt?.mode === 'point',
+    checks: rehearsal.checks.map(({ name, ok, detail }) => ({ name, ok, detail })),
+    statement: writeStatement(rehearsal),
+    provenance: {
+      tool: `raft-inspector ${run.tool}`,
+      engine: rehearsal.server,
+      snapshot: `${snapshot.path}, ${snapshot.format}, ${snapshot.bytes} bytes, last entry ${snapshot.index ?? 'unknown'}`,
+      isolation: rehearsal.isolation?.detail ?? null,
+      command: run.command,
+      host: `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`,
+      initiator: operatorName(),
+    },
+  });
+}
+
+/** The same for the rehearsal of a repository that has ended in an error. */
+export function recordOfFailure(
+  attempt: Attempt,
+  run: RehearsalRun & { readonly repository: string },
+  past: readonly DrillRecord[],
+): DrillRecord | null {
+  const before = findLastRehearsal(past, run.label);
+  const product = attempt.content?.product;
+  const engine = product ?? before?.engine;
+  if (engine === undefined) return null;
+  // An empty place is a lost backup only if the backup was there before, and otherwise a mistyped name.
+  const isElsewhere = product === undefined && !`${before?.backup?.path}/`.startsWith(`${run.repository}/`);
+  return recordOfAttempt(isElsewhere ? { ...attempt, outcome: 'incomplete' } : attempt, { ...run, engine });
+}
+
+/** Turns an attempt in the history of a repository into a record. One without an end counts as killed. */
+export function recordOfAttempt(
+  attempt: Attempt,
+  { repository, ...run }: RehearsalRun & { readonly repository: string; readonly engine: string },
+): DrillRecord {
+  const { kind, mode, outcome } = attempt;
+  const { tool = '', snapshot, restoreMs, phases = [], checks = [], server, host, operator } = attempt.content ?? {};
+  const detail = `the ${kind} ${describeOutcome(attempt)}`;
+  return buildRecord({
+    ...run,
+    drillId: idOfAttempt(attempt),
+    scenario: kind === 'rehearsal' ? SNAPSHOT_REHEARSAL : SNAPSHOT_VERIFICATION,
+    verdict: OUTCOMES[outcome] ?? 'could-not-run',
+    tool,
+    startedAt: new Date(startOf(attempt)).toISOString(),
+    durationMs: outcome === 'killed' ? 0 : Math.max(0, endOf(attempt) - startOf(attempt)),
+    restoreMs: restoreMs ?? null,
+    detail,
+    backup:
+      snapshot === undefined
+        ? { path: repository, bytes: 0, takenAt: null }
+        : { path: `${repository}/${snapshot.object}`, bytes: snapshot.bytes, takenAt: snapshot.takenAt },
+    isChosenPoint: mode === 'point',
+    phases,
+    checks: checks.map((check) => ({ ...check, detail: '' })),
+    statement: [
+      'Nothing was broken. The attempt assumes that this repository is all that is left of the cluster.',
+      `The repository ${repository} was tried.`,
+      asSentence(detail),
+      'Your own hosts, configuration, certificates and clients were not tested.',
+      'No objective was set.',
+    ],
+    provenance: { tool: `raft-inspector ${tool}`, engine: server, command: run.command, host, initiator: operator },
+  });
+}
+
+function buildRecord(run: BackupRun): DrillRecord {
+  const { drillId, scenario, engine, verdict, tool, startedAt, durationMs, detail, label, command } = run;
+  const checks = [...run.checks];
+  if (verdict !== 'pass' && !checks.some(({ ok }) => ok === false))
+    checks.push({ name: FINISHED_CHECK, ok: verdict === 'fail' ? false : null, detail });
+  return hideSecretsIn({
+    drillId,
+    scenario,
+    engine,
     seed: '',
-    verdict: VERDICTS[verdict],
-    rtoMs: verdict === 'pass' ? restoreMs : null,
+    verdict,
+    rtoMs: verdict === 'pass' ? run.restoreMs : null,
     rpo: { acknowledged: 0, lost: null, duplicated: null },
     objectives: [],
-    phases: phases.map(({ name, ok, fromMs, toMs }) => ({
+    phases: run.phases.map(({ name, ok, atMs, durationMs }) => ({
       name,
-      startedAt: new Date(Date.parse(startedAt) + fromMs).toISOString(),
-      durationMs: toMs - fromMs,
+      startedAt: new Date(Date.parse(startedAt) + atMs).toISOString(),
+      durationMs,
       ok,
     })),
     checks,
@@ -76,18 +168,19 @@ export function recordOfRehearsal(
     environment: null,
     nodes: 1,
     cluster: { id: label, command },
-    backup: { path: snapshot.path, bytes: snapshot.bytes, takenAt: snapshot.takenAt },
+    backup: run.backup,
+    ...(run.isChosenPoint && { isChosenPoint: true }),
     electionMs: null,
     failureRatePercent: null,
     replicaLag: null,
     problem: verdict === 'pass' ? null : detail,
-    statement: writeStatement(rehearsal),
+    statement: run.statement,
     timeline: {
       zeroAt: startedAt,
       zeroIs: 'the rehearsal begins',
       fromMs: 0,
       toMs: durationMs,
-      phases,
+      phases: run.phases.map(({ name, ok, atMs, durationMs }) => ({ name, ok, fromMs: atMs, toMs: atMs + durationMs })),
       lanes: [],
       bucketMs: 1000,
       writes: [],
@@ -97,7 +190,7 @@ export function recordOfRehearsal(
     steps: [],
     decision: [],
     drillFile: '',
-    provenance: listFacts(provenance),
+    provenance: listFacts(run.provenance),
     artefacts: [],
     controls: [],
   });

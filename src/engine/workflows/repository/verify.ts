@@ -1,22 +1,27 @@
 import type { KeyChange } from '../../disk/replay.ts';
 import { CorruptDataError, RefusedError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import { showTime } from '../../model/measure-words.ts';
+import { counted, showTime } from '../../model/measure-words.ts';
 import type { ReplicatedEntry } from '../../model/reading.ts';
 import { scratchDirectory } from '../../sites/paths/unpack-room.ts';
-import { PRODUCTS } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { copyEntry } from '../../operations/replay/stream.ts';
-import { firstRecent, readCleared } from './cleared.ts';
+import type { Ending } from './attempts/attempt.ts';
+import { loadReplayRules } from './attempts/basis.ts';
+import { type Recorder, toEnding } from './attempts/recorder.ts';
+import { readCatalog, readExistingCatalog } from './catalog.ts';
+import { type Cleared, firstRecent, readCleared } from './cleared.ts';
+import type { Damage, DamagedObject } from './damage.ts';
 import { decryptWith, type Transform } from './encryption.ts';
 import { type FetchOptions, fetchSnapshot, readStoredSnapshot } from './fetch.ts';
 import { damageFinding } from './history/findings.ts';
 import { isExpired } from './history/logs.ts';
-import type { Catalog } from './history/types.ts';
+import type { Backup, Catalog } from './history/types.ts';
 import { listEverySegment } from './list-log.ts';
 import { type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
-import { openSegment, readStored, unpackSegments, VanishedError } from './read-log.ts';
-import type { SnapshotRecord } from './record.ts';
+import { listAdvisedFindings } from './protection/losses.ts';
+import { catchDamage, openSegment, readStored, unpackSegments, VanishedError } from './read-log.ts';
+import type { Expired, SnapshotRecord } from './record.ts';
 import { decodeEntries, type Segment } from './segment.ts';
 
 export interface RepositoryVerification {
@@ -24,66 +29,159 @@ export interface RepositoryVerification {
   readonly segments: number;
   /** The objects of which only the checksum was checked, because no private key was given. */
   readonly undecrypted: number;
+  /** The catalog that takes account of what was found. */
+  readonly catalog: Catalog;
+  /** Those of that catalog, and what only reading shows. */
   readonly findings: Finding[];
 }
 
-/** Reads every object that a restore could need. @throws {RefusedError} `wrong-key`. */
+/**
+ * Reads every object, also those that are recorded as damaged, and adds the result to the history.
+ * @throws {RefusedError} `wrong-key`.
+ */
 export async function verifyRepository(
   store: ObjectStore,
-  { backups, contents, timelines }: Catalog,
+  recorder: Recorder,
   options: FetchOptions,
 ): Promise<RepositoryVerification> {
-  const result = { snapshots: backups.length, segments: 0, undecrypted: 0, findings: [] as Finding[] };
-  const histories = new Map<string, Transform | null>();
-  const directory = scratchDirectory(options.scratch);
-  for (const backup of backups) {
-    const { record, history } = backup;
-    const isLocked = options.identity === undefined && record.recipients.length > 0;
-    const decrypt = isLocked ? null : await decryptWith(options.identity, record.recipients);
-    if (history !== null) histories.set(history, decrypt);
-    if (isLocked) result.undecrypted++;
+  await recorder.begin();
+  try {
+    const known = await readExistingCatalog(store);
+    const recorded = known.contents.damaged;
+    const reading = new Reading(store, recorded, options);
+    // What was found is recorded also if a later object cannot be read.
+    await reading
+      .readAll(recorded.size === 0 ? known : await readCatalog(store, new Map()))
+      .finally(() => recorder.noteDamage(reading));
+    const { counts, damaged, intact } = reading;
+    const left = new Map([...recorded].filter(([object]) => !intact.includes(object)));
+    for (const { object, problem } of damaged) left.set(object, problem);
+    const catalog = damaged.length + intact.length === 0 ? known : await readCatalog(store, left);
+    const own = reading.findings.filter(({ file }) => file === null || !catalog.contents.damaged.has(file));
+    const findings = [...listAdvisedFindings(catalog).filter(({ file }) => !isAbout(own, file)), ...own];
+    await recorder.end({ ...judgeReading(catalog, findings, reading), read: counts });
+    return { ...counts, catalog, findings };
+  } catch (error) {
+    await recorder.end(toEnding(error));
+    throw error;
+  }
+}
+
+function isAbout(findings: readonly Finding[], object: string | null): boolean {
+  return object !== null && findings.some(({ file }) => file === object);
+}
+
+function judgeReading(catalog: Catalog, findings: readonly Finding[], { counts, damaged }: Reading): Ending {
+  const product = catalog.backups[0]?.record.product;
+  const [first, ...others] = findings.filter(({ severity }) => severity === 'error');
+  if (first === undefined) {
+    const detail = counts.undecrypted === 0 ? 'every object was decoded' : 'every object has its checksum';
+    return { outcome: 'passed', detail, product };
+  }
+  if (damaged.length === 0 && !isAbout(catalog.findings, first.file))
+    return { outcome: 'failed', detail: `${first.file} has its checksum, and cannot be decoded here`, product };
+  const more = others.length === 0 ? '' : `, and ${counted(others.length, 'further error')}`;
+  return { outcome: 'damaged', detail: `${first.file} ${first.message}${more}`, product };
+}
+
+/** One pass over the objects of a repository. */
+class Reading {
+  readonly counts = { snapshots: 0, segments: 0, undecrypted: 0 };
+  readonly findings: Finding[] = [];
+  readonly damaged: DamagedObject[] = [];
+  /** The objects that were recorded as damaged, and are not. */
+  readonly intact: string[] = [];
+
+  constructor(
+    private readonly store: ObjectStore,
+    private readonly recorded: Damage,
+    private readonly options: FetchOptions,
+  ) {}
+
+  async readAll(catalog: Catalog): Promise<void> {
+    const { identity, scratch } = this.options;
+    /** Null where the key is missing. */
+    const keys = new Map<string, Transform | null>();
+    const directory = scratchDirectory(scratch);
+    for (const backup of catalog.backups) {
+      const { record, history } = backup;
+      const isLocked = identity === undefined && record.recipients.length > 0;
+      const decrypt = isLocked ? null : await decryptWith(identity, record.recipients);
+      if (history !== null) keys.set(history, decrypt);
+      await this.readSnapshot(backup, decrypt, directory);
+    }
+    const [rules, cleared] = await Promise.all([loadReplayRules(catalog), readCleared(this.store)]);
+    const removed = { expired: catalog.contents.expired, cleared };
+    for (const { histories } of catalog.timelines) {
+      /** The entries that change the keys of the seal, by their index. */
+      const rotations = new Map<number, ReplicatedEntry>();
+      const noteRotations = (content: Buffer): void => {
+        if (rules?.listKeyChanges == null) return;
+        for (const entry of decodeEntries(content))
+          if (rules.needsSnapshot(entry)) rotations.set(entry.index, copyEntry(entry));
+      };
+      for (const { history } of histories) await this.readLog(history, keys.get(history), removed, noteRotations);
+      const entries = [...rotations.values()].sort((a, b) => a.index - b.index);
+      this.findings.push(...(rules?.listKeyChanges?.(entries) ?? []).map(describeKeyChange));
+    }
+  }
+
+  private async readSnapshot(backup: Backup, decrypt: Transform | null, directory: string): Promise<void> {
+    const { store, options } = this;
+    const { record, defect } = backup;
+    this.counts.snapshots++;
+    if (decrypt === null) this.counts.undecrypted++;
+    // The catalog reports one that is missing, or in an archive class of the bucket.
+    if (defect === 'no-object' || defect === 'damaged') return;
     const reading =
       decrypt === null
         ? checkStoredSnapshot(store, record, options)
         : fetchSnapshot(store, backup, decrypt, directory, options);
-    result.findings.push(...(await findDamage(record.object, reading)));
+    const found = await findDamage(record.object, reading);
+    if (found.length === 0) return this.noteIntact(record.object, decrypt !== null);
+    this.findings.push(...found);
+    this.damaged.push(...(await confirmDamage(store, record)));
   }
-  const product = PRODUCTS.find(({ name }) => name === backups[0]?.record.product);
-  const rules = await product?.data?.loadReplayRules();
-  /** For each history, the entries that change the keys of the seal. */
-  const rotations = new Map<string, ReplicatedEntry[]>();
-  const cleared = await readCleared(store);
-  for (const [history, decrypt] of histories) {
-    const found: ReplicatedEntry[] = [];
-    rotations.set(history, found);
-    const noteRotations = (content: Buffer): void => {
-      if (rules?.listKeyChanges == null) return;
-      for (const entry of decodeEntries(content)) if (rules.needsSnapshot(entry)) found.push(copyEntry(entry));
-    };
+
+  /** @param decrypt Undefined if the log has no snapshot, so that only its checksums can be checked. */
+  private async readLog(
+    history: string,
+    decrypt: Transform | null | undefined,
+    { expired, cleared }: { expired: Expired; cleared: Cleared | null },
+    onContent: (content: Buffer) => void,
+  ): Promise<void> {
+    const { store, counts } = this;
     const read = async (segment: Segment): Promise<void> => {
-      if (isExpired(segment, contents.expired)) return;
+      if (isExpired(segment, expired) || segment.isArchived === true) return;
       for (const inner of await unpackSegments(store, await readStored(store, segment))) {
-        if (decrypt === null) result.undecrypted++;
-        else noteRotations(await openSegment(store, inner, decrypt));
-        result.segments++;
-        options.progress?.(0, 0, `${result.segments} segments of the log`);
+        if (decrypt === null) counts.undecrypted++;
+        else if (decrypt !== undefined) onContent(await openSegment(store, inner, decrypt));
+        counts.segments++;
+        this.options.progress?.(0, 0, `${counts.segments} segments of the log`);
       }
+      this.noteIntact(segment.name, decrypt != null);
     };
     // The catalog reports what is missing. A segment that goes after it was listed has been joined or pruned.
     const check = (segment: Segment) => findDamage(segment.name, read(segment).catch(unlessVanished));
-    for await (const damage of inParallel(
-      listEverySegment(store, history, { lasting: 0, recent: firstRecent(cleared, history) }),
-      REQUESTS_AT_ONCE,
-      check,
-    ))
-      result.findings.push(...damage);
+    const segments = listEverySegment(store, history, { lasting: 0, recent: firstRecent(cleared, history) });
+    for await (const found of inParallel(segments, REQUESTS_AT_ONCE, check)) {
+      this.findings.push(...found);
+      this.damaged.push(...found.map(({ file, message }) => ({ object: file ?? '', problem: message })));
+    }
   }
-  for (const timeline of timelines) {
-    const entries = timeline.histories.flatMap(({ history }) => rotations.get(history) ?? []);
-    const once = new Map(entries.toSorted((a, b) => a.index - b.index).map((entry) => [entry.index, entry]));
-    result.findings.push(...(rules?.listKeyChanges?.(once.values()) ?? []).map(describeKeyChange));
+
+  /** A checksum does not disprove a record, which may be about the content. */
+  private noteIntact(object: string, wasDecoded: boolean): void {
+    if (wasDecoded && this.recorded.has(object)) this.intact.push(object);
   }
-  return result;
+}
+
+/**
+ * Reads a snapshot again that could not be opened. It was decoded before it was stored, so if it still has its checksum,
+ * the fault lies with this machine or with a key that the command was given.
+ */
+export function confirmDamage(store: ObjectStore, record: SnapshotRecord): Promise<DamagedObject[]> {
+  return catchDamage(record.object, checkStoredSnapshot(store, record, {}));
 }
 
 /** A shipper takes a snapshot where a change begins, so the log may lack the entries that describe the new keys. */

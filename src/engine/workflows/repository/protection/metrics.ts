@@ -7,7 +7,7 @@ import type { Protector } from './protector.ts';
 import type { TaskStatus } from './scheduler.ts';
 import { lastSuccessMs } from './tasks.ts';
 
-/** Serves the metrics of a shipper at /metrics, and at /ready whether it has worked. Returns the function that stops it. */
+/** Serves the metrics of a shipper at /metrics, and at /ready whether it is ready. Returns the function that stops it. */
 export async function serveMetrics(address: string, protector: Protector): Promise<() => void> {
   const { follower, scheduler, tokens, store } = protector;
   const registry = new Registry();
@@ -15,6 +15,7 @@ export async function serveMetrics(address: string, protector: Protector): Promi
   const describe = (name: string, help: string) => ({ name: `raft_backup_${name}`, help, registers: [registry] });
   const secondsSince = (atMs: number): number => Math.max(0, Date.now() - atMs) / 1000;
   const gauge = (name: string, help: string, read: () => number) => [new Gauge(describe(name, help)), read] as const;
+  const readBack = () => (follower.isActive ? follower.readBack.promise : null);
   const gauges = [
     gauge(
       'complete_timestamp_seconds',
@@ -33,6 +34,30 @@ export async function serveMetrics(address: string, protector: Protector): Promi
       secondsSince(protector.progress.newestEntryAtMs),
     ),
     gauge('shipped_index', 'Index of the newest shipped entry', () => protector.progress.index),
+    gauge(
+      'oldest_restorable_timestamp_seconds',
+      'Unix time of the earliest state that can be restored, or 0 if that is not known',
+      () => (protector.holdings?.oldestMs ?? 0) / 1000,
+    ),
+    gauge(
+      'proven_timestamp_seconds',
+      'Unix time at which a restore of the present backup was last proven, by anybody, or 0',
+      () => (protector.holdings?.provenMs ?? 0) / 1000,
+    ),
+    gauge('newest_damaged', '1 while the newest restore lacks something that was stored', () =>
+      Number(protector.holdings?.isWeak === true),
+    ),
+    gauge('damaged_objects', 'Objects that are known to be damaged or lost', () => protector.holdings?.damaged ?? 0),
+    gauge(
+      'read_back_timestamp_seconds',
+      'Unix time after which all that the newest restore needs was read back or written, or 0',
+      () => (readBack()?.atMs ?? 0) / 1000,
+    ),
+    gauge(
+      'read_back_limit_seconds',
+      'The age that this time must not exceed, or 0',
+      () => (readBack()?.limitMs ?? 0) / 1000,
+    ),
     gauge('active', '1 if this shipper has the repository', () => Number(follower.isActive)),
     gauge('snapshots_only', '1 if no log can be read, so that only snapshots are stored', () =>
       Number(protector.isSnapshotsOnly),
@@ -56,7 +81,7 @@ export async function serveMetrics(address: string, protector: Protector): Promi
   ];
   const failures = new Counter(describe('failures_total', 'Rounds that have failed'));
   const server = http.createServer((request, response) => {
-    if (request.url === '/ready') return void response.writeHead(protector.hasWorked ? 200 : 503).end();
+    if (request.url === '/ready') return void response.writeHead(protector.isReady ? 200 : 503).end();
     if (request.url?.split('?')[0] !== '/metrics') return void response.writeHead(404).end();
     for (const [each, read] of gauges) each.set(read());
     for (const [task, status] of scheduler.statuses)

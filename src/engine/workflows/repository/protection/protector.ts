@@ -1,32 +1,36 @@
 // The whole of `snapshot follow`: a shipper, the periodic tasks beside it, and the care of its token.
 import { Readable } from 'node:stream';
-import { InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
+import { InspectorError, UnreachableError } from '../../../errors.ts';
 import { resultOrError, unlessFailed } from '../../../live/failures.ts';
-import { counted, showDuration, showSize } from '../../../model/measure-words.ts';
+import { showDuration } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
 import { sleep } from '../../../system/wait.ts';
-import { readCatalog } from '../catalog.ts';
+import { type Destination, describeDestination } from '../destination.ts';
 import { findKnownRecord } from '../history/admission.ts';
 import type { Retention } from '../history/retention.ts';
-import type { Catalog } from '../history/types.ts';
+import { isFuture, isUsable } from '../history/types.ts';
+import { findWeakness } from '../history/weakness.ts';
 import type { PinnedStore } from '../pinned-store.ts';
-import { prune } from '../prune.ts';
-import { SNAPSHOTS } from '../record.ts';
 import { chooseRecipients, saveToRepository } from '../save.ts';
 import type { ClusterLink } from '../shipping/cluster-link.ts';
 import { Follower, type FollowEvent, type FollowOptions, isMistake } from '../shipping/follow.ts';
 import type { MemberChoice } from '../shipping/member.ts';
 import { isOwnBackup } from './owner.ts';
+import { consultHistory } from './proofs.ts';
+import { runPrune } from './pruning.ts';
 import { findLacks, type RehearsalPlan, rehearse } from './rehearsal.ts';
 import { Scheduler, type Task } from './scheduler.ts';
 import { findNewestSnapshot } from './status.ts';
 import type { TaskResult } from './tasks.ts';
 import { TokenKeeper } from './token-keeper.ts';
+import { RepositoryView } from './view.ts';
 
 const TICK_MS = 1000;
 /** The pause between two questions about the owner of the repository doubles from a tick up to this. */
 const ASK_OWNER_MS = 60_000;
 const SNAPSHOTS_ALONE_MS = 3_600_000;
+/** A store that damages every snapshot must not be sent one after the other. */
+const REPLACE_MS = 30_000;
 const PRUNE_MS = 86_400_000;
 const RETRY_MS = { snapshot: 5000, prune: 60_000, rehearsal: 15 * 60_000 } as const;
 /** A task gets this long to end after a stop. All of them can be interrupted anywhere. */
@@ -42,6 +46,7 @@ export interface ProtectOptions extends FollowOptions {
 
 export type ProtectEvent =
   | FollowEvent
+  | ({ readonly event: 'destination' } & Destination)
   | { readonly event: 'snapshot'; readonly reason: 'scheduled'; readonly object: string; readonly index: number }
   | { readonly event: 'snapshots-only'; readonly message: string; readonly hint: string }
   | { readonly event: 'pruned' | 'rehearsed'; readonly message: string };
@@ -50,14 +55,15 @@ export class Protector {
   readonly follower: Follower;
   readonly scheduler: Scheduler;
   readonly tokens: TokenKeeper;
+  readonly view: RepositoryView;
 
   private readonly events = new Readable({ objectMode: true, read() {} });
   private readonly ending = new AbortController();
   /** The last message on each subject, which is not repeated. */
   private readonly said = new Map<string, string>();
-  private seen: { readonly listing: string; readonly catalog: Catalog } | null = null;
   private overrides: readonly string[];
-  private hasStored = false;
+  /** When it last stored a scheduled snapshot, by the monotonic clock. */
+  private storedAt: number | null = null;
   private snapshotFailure: InspectorError | null = null;
   private hasLookedForLacks = false;
   /** Until the backups are known to be of this cluster, they do not count, and nothing is pruned or recorded. */
@@ -75,6 +81,7 @@ export class Protector {
     this.follower = new Follower(store, link, members, options);
     this.scheduler = new Scheduler(store, () => this.isOwner);
     this.tokens = new TokenKeeper(link, options.logsIn);
+    this.view = new RepositoryView(store);
     this.overrides = options.overrides;
   }
 
@@ -84,7 +91,8 @@ export class Protector {
 
   get progress(): Follower['progress'] {
     if (!this.isSnapshotsOnly) return this.follower.progress;
-    const { index = 0, atMs = 0 } = (this.isOwner && this.seen && findNewestSnapshot(this.seen.catalog)) || {};
+    const { catalog } = this.view;
+    const { index = 0, atMs = 0 } = (this.isOwner && catalog && findNewestSnapshot(catalog)) || {};
     return { index, newestEntryAtMs: atMs, completeAtMs: atMs };
   }
 
@@ -92,9 +100,18 @@ export class Protector {
     return this.isSnapshotsOnly ? this.progress.completeAtMs > 0 : this.isOwner && this.follower.hasWorked;
   }
 
+  get isReady(): boolean {
+    return this.hasWorked && (this.isSnapshotsOnly || this.follower.isReady);
+  }
+
+  /** What the repository holds for this cluster. Null while that is not known. */
+  get holdings(): RepositoryView['holdings'] {
+    return this.isOwner ? this.view.holdings : null;
+  }
+
   /** Why it has not worked yet, or null once it has. */
   get startFailure(): InspectorError | null {
-    if (!this.isSnapshotsOnly || this.hasStored) return this.follower.startFailure;
+    if (!this.isSnapshotsOnly || this.storedAt !== null) return this.follower.startFailure;
     if (this.snapshotFailure !== null || this.hasWorked) return this.snapshotFailure;
     return new UnreachableError('no snapshot was stored before the command ended', 'Give it more time with --timeout');
   }
@@ -107,7 +124,9 @@ export class Protector {
     const beside = [this.repeat(() => this.runTasks()), this.repeat(() => this.watchCredentials())].map((loop) =>
       loop.catch(fail),
     );
-    const shipping = this.ship()
+    // The destination is said first, unless the repository is slow to name its keys.
+    const shipping = Promise.race([unlessFailed(this.announceDestination()), sleep(TICK_MS, ending.signal)])
+      .then(() => this.ship())
       .catch(fail)
       .finally(() => events.push(null));
     try {
@@ -128,6 +147,7 @@ export class Protector {
   private async ship(): Promise<void> {
     for await (const event of this.follower.run(this.ending.signal)) {
       if (event.event === 'snapshot' || event.event === 'shipped') this.isOwner = true;
+      if (event.event === 'snapshot') this.view.expire();
       this.events.push(event);
     }
   }
@@ -150,6 +170,7 @@ export class Protector {
   }
 
   private async runTasks(): Promise<void> {
+    if (!this.said.has('destination')) await unlessFailed(this.announceDestination());
     const tasks = this.listTasks();
     for (const task of tasks) this.scheduler.announce(task);
     this.announceSnapshotsOnly();
@@ -158,6 +179,7 @@ export class Protector {
     if (!this.hasLookedForLacks) await unlessFailed(this.announceLacks());
     if (!this.follower.hasWorked) return;
     if (!this.isOwner) await unlessFailed(this.askForOwner());
+    if (this.isOwner) await unlessFailed(this.view.look());
     for (const task of tasks) {
       if (!this.mayStart(task) || this.ending.signal.aborted) continue;
       const work = this.runTask(task);
@@ -175,7 +197,9 @@ export class Protector {
 
   private async runTask(task: Task): Promise<void> {
     const result = await resultOrError(this.scheduler.runIfDue(task, this.follower.isWaiting, this.ending.signal));
-    if (result !== null) this.reportTask(task, result);
+    if (result === null) return;
+    this.view.expire();
+    this.reportTask(task, result);
   }
 
   /** A process that stores something is refused by a foreign repository. One that has nothing to store has to ask. */
@@ -183,7 +207,7 @@ export class Protector {
     const { at, pauseMs } = this.ownerQuestion;
     if (performance.now() < at) return;
     this.ownerQuestion = { at: performance.now() + pauseMs, pauseMs: Math.min(ASK_OWNER_MS, 2 * pauseMs) };
-    const known = findKnownRecord(await this.readSnapshots());
+    const known = findKnownRecord(await this.view.readCatalog());
     if (known === undefined) return;
     using borrowed = await this.link.borrow();
     const isOwn = await isOwnBackup(borrowed.cluster, known);
@@ -201,17 +225,32 @@ export class Protector {
     const tasks: Task[] = [];
     const add = (name: Task['name'], everyMs: number, rest: Omit<Task, 'name' | 'everyMs' | 'retryMs'>): void =>
       void tasks.push({ name, everyMs, retryMs: RETRY_MS[name], ...rest });
-    if (snapshotEveryMs !== undefined) {
-      const findLastMs = async () => (this.isOwner ? (findNewestSnapshot(await this.readSnapshots())?.atMs ?? 0) : 0);
+    if (snapshotEveryMs !== undefined)
       add('snapshot', snapshotEveryMs, {
         isOnlyBackup: this.isSnapshotsOnly,
-        findLastMs,
+        findLastMs: () => this.findLastSnapshotMs(),
         run: () => this.takeSnapshot(),
       });
-    }
     if (retention !== undefined) add('prune', snapshotEveryMs ?? PRUNE_MS, { run: () => this.prune(retention) });
-    if (rehearsal !== undefined) add('rehearsal', rehearsal.everyMs, { run: () => this.rehearse(rehearsal) });
+    if (rehearsal !== undefined) {
+      const timing = { everyMs: rehearsal.everyMs, retryMs: RETRY_MS.rehearsal };
+      add('rehearsal', rehearsal.everyMs, {
+        consult: async (stored, mayWrite) =>
+          consultHistory(this.store, await this.view.readCatalog(), timing, { stored, mayWrite }),
+        run: () => this.rehearse(rehearsal),
+      });
+    }
     return tasks;
+  }
+
+  /** Returns 0 to make a snapshot due. Beside a shipper, it is the shipper that replaces a damaged one. */
+  private async findLastSnapshotMs(): Promise<number> {
+    if (!this.isOwner) return 0;
+    const catalog = await this.view.readCatalog();
+    const newest = catalog.timelines[0]?.backups.find(({ fromMs }) => !isFuture(fromMs, catalog.nowMs));
+    const isDamaged = findWeakness(catalog) !== null || (newest !== undefined && !isUsable(newest));
+    const mayReplace = this.storedAt === null || performance.now() - this.storedAt > REPLACE_MS;
+    return this.isSnapshotsOnly && isDamaged && mayReplace ? 0 : (findNewestSnapshot(catalog)?.atMs ?? 0);
   }
 
   private get snapshotEveryMs(): number | undefined {
@@ -234,49 +273,36 @@ export class Protector {
     );
     const { object, index } = record;
     this.overrides = [];
-    this.hasStored = true;
+    this.storedAt = performance.now();
     this.isOwner = true;
     this.emit({ event: 'snapshot', reason: 'scheduled', object, index });
     for (const { message, fix } of findings) this.emit({ event: 'problem', message, hint: fix });
-    await this.readSnapshots();
+    await this.view.readCatalog();
     if (relation === 'unplaced')
       return { outcome: 'failed', detail: `nothing shows that entry ${index} continues the backups` };
     return { outcome: 'done', detail: `stored at entry ${index}` };
   }
 
   private async prune(retention: Retention): Promise<TaskResult> {
-    const report = await resultOrError(prune(this.store, { ...retention, act: true }));
-    if (report instanceof RefusedError && report.rule === 'no-good-backup')
-      return { outcome: 'failed', detail: report.reason, foundDamage: true };
-    if (report instanceof InspectorError) throw report;
-    const { removed, findings } = report;
-    const errors = findings.filter(({ severity }) => severity === 'error');
-    const [first] = errors;
-    if (first === undefined)
-      return { outcome: 'done', detail: `removed ${counted(removed.objects, 'object')}, ${showSize(removed.bytes)}` };
-    // Every listing shows the other errors, and also when they have been repaired.
-    const listed = new Set((await readCatalog(this.store)).findings.map(({ file }) => file));
-    const hidden = errors.find(({ file }) => !listed.has(file));
-    const { file, message } = hidden ?? first;
-    const detail = `${file ?? 'the repository'}: ${message}`;
-    return { outcome: 'failed', detail, ...(hidden !== undefined && { foundDamage: true }) };
+    const { result, warning } = await runPrune(this.store, retention);
+    this.report('versions', warning && { message: warning.message, hint: warning.fix });
+    return result;
   }
 
   private async rehearse(plan: RehearsalPlan): Promise<TaskResult> {
     const { product, token } = await this.describeCluster();
-    const [lack] = (await this.findLacks(plan)).filter(({ isFatal }) => isFatal);
-    if (lack !== undefined) return { outcome: 'incomplete', detail: lack.message };
+    const lack = (await this.findLacks(plan)).find(({ isFatal }) => isFatal);
     const variable = product.client.variables.token;
-    return rehearse(
-      plan,
-      this.store.location,
-      variable === undefined || token === null ? {} : { [variable]: token },
-      this.ending.signal,
-    );
+    const env = variable === undefined || token === null ? {} : { [variable]: token };
+    return rehearse(plan, this.store, { lack, env }, this.ending.signal);
+  }
+
+  private async findRecipients(): Promise<readonly string[]> {
+    return this.options.recipients ?? chooseRecipients(await this.view.readCatalog(), undefined);
   }
 
   private async findLacks(plan: RehearsalPlan) {
-    const recipients = this.options.recipients ?? chooseRecipients(await this.readSnapshots(), undefined);
+    const recipients = await this.findRecipients();
     return findLacks(plan, (await this.describeCluster()).product, recipients);
   }
 
@@ -285,12 +311,12 @@ export class Protector {
     return { product: productNamed(borrowed.cluster.kind), token: borrowed.cluster.token };
   }
 
-  /** Listing a long log is costly, so the catalog is read only when the snapshots have changed. */
-  private async readSnapshots(): Promise<Catalog> {
-    let listing = '';
-    for await (const { name, bytes } of this.store.list(SNAPSHOTS)) listing += `${name} ${bytes}\n`;
-    if (this.seen?.listing !== listing) this.seen = { listing, catalog: await readCatalog(this.store) };
-    return this.seen.catalog;
+  /** Without --recipient, only the repository knows the keys. If it does not answer, the next tick asks again. */
+  private async announceDestination(): Promise<void> {
+    const storing = { recipients: await this.findRecipients(), retention: this.options.retention };
+    const destination = await describeDestination(this.store.location, storing);
+    if (!this.said.has('destination')) this.emit({ event: 'destination', ...destination });
+    this.said.set('destination', '');
   }
 
   private announceSnapshotsOnly(): void {
@@ -322,7 +348,7 @@ export class Protector {
     if (result instanceof InspectorError) {
       if (name === 'snapshot') this.snapshotFailure = result;
       // Without a shipper, it is the first snapshot that shows a mistake in the command.
-      if (name === 'snapshot' && this.isSnapshotsOnly && !this.hasWorked && !this.hasStored && isMistake(result))
+      if (name === 'snapshot' && this.isSnapshotsOnly && !this.hasWorked && this.storedAt === null && isMistake(result))
         throw result;
       return this.report(name, { message: `the ${name} has failed: ${result.message}`, hint: result.hint });
     }

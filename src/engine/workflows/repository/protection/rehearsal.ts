@@ -9,21 +9,27 @@ import { resultOrError } from '../../../live/failures.ts';
 import { findIsolationObstacle } from '../../../live/servers/isolation.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import type { Product } from '../../../products/product.ts';
+import { ATTEMPT_LIMIT_MS, type Ending, newAttempt, withEnding } from '../attempts/attempt.ts';
+import { findAttempt, writeAttempt } from '../attempts/objects.ts';
+import { toEnding } from '../attempts/recorder.ts';
 import { decryptWith, encryptTo, transformBytes } from '../encryption.ts';
+import type { ObjectStore } from '../object-store.ts';
 import { withBackupScratch } from '../scratch.ts';
+import { toTaskOutcome } from './proofs.ts';
 import type { TaskResult } from './tasks.ts';
 
-const TIME_LIMIT = '6h';
+const ATTEMPT_VARIABLE = 'RAFT_INSPECTOR_SCHEDULED_ATTEMPT';
 const ENVELOPE = z.object({
   data: z.object({ verdict: z.string(), detail: z.string() }).nullish(),
   error: z.object({ message: z.string() }).nullish(),
 });
-const OUTCOMES: Readonly<Record<string, TaskResult['outcome']>> = { pass: 'done', unverifiable: 'incomplete' };
 
 export interface RehearsalPlan {
   readonly everyMs: number;
   /** The words that start this tool. */
   readonly program: readonly [file: string, script: string];
+  /** Its version. */
+  readonly tool: string;
   readonly scratch: string | undefined;
   /** They are passed on to `snapshot rehearse`. */
   readonly flags: Readonly<Record<string, string | boolean | undefined>> & {
@@ -72,15 +78,44 @@ async function tryKey(identity: string | undefined, recipients: readonly string[
   await transformBytes(await decryptWith(identity, recipients), sealed);
 }
 
-/** @param env The variables that the process gets besides those of this one. */
-export function rehearse(
+/** Returns the attempt that a shipper has begun for this process. The programs that it starts do not inherit that. */
+export function takeScheduledId(): string | undefined {
+  const id = process.env[ATTEMPT_VARIABLE] || undefined;
+  delete process.env[ATTEMPT_VARIABLE];
+  return id;
+}
+
+/**
+ * Adds an attempt to the history, and lets `snapshot rehearse` make it. The beginning is written before that starts,
+ * because a lack of memory can end this process too.
+ * @param lack Why no server can be started, if that is known.
+ * @param env The variables that the process gets besides those of this one.
+ */
+export async function rehearse(
   plan: RehearsalPlan,
-  repo: string,
-  env: NodeJS.ProcessEnv,
+  store: ObjectStore,
+  { lack, env }: { lack: Lack | undefined; env: NodeJS.ProcessEnv },
   stopped: AbortSignal,
 ): Promise<TaskResult> {
-  return withBackupScratch(plan.scratch, 'proof', async (scratch) => {
-    const flags = { ...plan.flags, repo, scratch, history: scratch, timeout: TIME_LIMIT };
+  const begun = newAttempt('rehearsal', 'scheduled', plan.tool);
+  await writeAttempt(store, begun);
+  const ran: Ran =
+    lack === undefined
+      ? await runCommand(plan, store.location, { ...env, [ATTEMPT_VARIABLE]: begun.id }, stopped).catch(toEnding)
+      : { outcome: 'incomplete', detail: lack.message };
+  const recorded = (await findAttempt(store, begun))?.outcome ?? 'begun';
+  if (recorded !== 'begun') return { outcome: toTaskOutcome(recorded), detail: ran.detail };
+  const ending = ran.hasVerdict ? { outcome: ran.outcome, detail: 'its evidence could not be stored' } : ran;
+  await writeAttempt(store, withEnding(begun, ending));
+  return { outcome: toTaskOutcome(ending.outcome), detail: ran.detail };
+}
+
+/** The `detail` of a verdict may quote the server. */
+type Ran = Ending & { readonly hasVerdict?: true };
+
+function runCommand(plan: RehearsalPlan, repo: string, env: NodeJS.ProcessEnv, stopped: AbortSignal): Promise<Ran> {
+  return withBackupScratch(plan.scratch, 'proof', async (scratch): Promise<Ran> => {
+    const flags = { ...plan.flags, repo, scratch, history: scratch, timeout: `${ATTEMPT_LIMIT_MS}ms` };
     const words = Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]));
     const [file, script] = plan.program;
     const child = tether(
@@ -97,7 +132,13 @@ export function rehearse(
       once(child, 'exit').then((how) => how.join(''), String),
     ]);
     const { data, error } = ENVELOPE.safeParse(tryParseJson(output)).data ?? {};
-    if (data != null) return { outcome: OUTCOMES[data.verdict] ?? 'failed', detail: data.detail };
-    return { outcome: 'failed', detail: error?.message ?? `snapshot rehearse ended without a result (${ending})` };
+    // A pass whose evidence is not stored proves nothing to others.
+    if (data != null)
+      return { outcome: data.verdict === 'fail' ? 'failed' : 'incomplete', detail: data.detail, hasVerdict: true };
+    if (error != null) return { outcome: 'incomplete', detail: error.message };
+    // systemd stops the shipper too when the rehearsal is killed for its memory.
+    const wasStopped = stopped.aborted && child.signalCode !== 'SIGKILL';
+    const detail = `snapshot rehearse ended without a result (${ending})`;
+    return { outcome: wasStopped ? 'interrupted' : 'killed', detail };
   });
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { InspectorError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import type { PinnedStore } from '../pinned-store.ts';
@@ -17,7 +18,14 @@ export interface Task {
   readonly isOnlyBackup?: boolean;
   /** When its work was last done, if the repository shows that better than its record does. */
   readonly findLastMs?: () => Promise<number>;
+  /** Set if its results are in the history, to which others add too. Its own record then only repeats the last one. */
+  readonly consult?: (stored: TaskRecord | null, mayWrite: boolean) => Promise<Consultation>;
   run(): Promise<TaskResult>;
+}
+
+export interface Consultation {
+  readonly last: Omit<TaskRecord, 'everyMs'> | null;
+  readonly dueAtMs: number;
 }
 
 export interface TaskStatus {
@@ -25,8 +33,14 @@ export interface TaskStatus {
   record: TaskRecord | null;
   /** The failures in a row in this process. */
   failures: number;
-  /** By the monotonic clock. */
+  /** By the monotonic clock: when the repository is asked again, and when the pause after a failure ends. */
   lookAt: number;
+  retryAt: number;
+}
+
+/** The pause after this many failures in a row. */
+export function pauseAfter(failures: number, { everyMs, retryMs }: Pick<Task, 'everyMs' | 'retryMs'>): number {
+  return Math.min(everyMs, MAX_RETRY_MS, retryMs * 2 ** (failures - 1));
 }
 
 /** Runs tasks when the repository says that they are due, so that a restart neither repeats nor skips one. */
@@ -41,7 +55,7 @@ export class Scheduler {
 
   /** Makes a task appear in the metrics. */
   announce({ name, everyMs }: Task): TaskStatus {
-    const status = this.statuses.get(name) ?? { everyMs, record: null, failures: 0, lookAt: 0 };
+    const status = this.statuses.get(name) ?? { everyMs, record: null, failures: 0, lookAt: 0, retryAt: 0 };
     this.statuses.set(name, status);
     return status;
   }
@@ -58,28 +72,47 @@ export class Scheduler {
     if (stopped.aborted) return null;
     const result: TaskResult =
       ending instanceof InspectorError ? { outcome: 'failed', detail: ending.message } : ending;
-    status.lookAt = performance.now() + Math.min(task.everyMs, MAX_RETRY_MS, task.retryMs * 2 ** status.failures);
     status.failures += 1;
-    if (result.outcome !== 'done') {
-      await unlessFailed(this.keep(task, status, result, status.record?.succeededAt ?? null));
-      return ending;
-    }
-    await this.keep(task, status, result, beganAt);
-    status.failures = 0;
-    status.lookAt = 0;
+    status.lookAt = status.retryAt = performance.now() + pauseAfter(status.failures, task);
+    const isDone = result.outcome === 'done';
+    if (task.consult !== undefined) await unlessFailed(this.isDue(task, status, isStandby));
+    else if (isDone) await this.keep(task, status, result, beganAt);
+    else await unlessFailed(this.keep(task, status, result, status.record?.succeededAt ?? null));
+    if (!isDone) return ending;
+    status.failures = status.lookAt = status.retryAt = 0;
     return result;
   }
 
   private async isDue(task: Task, status: TaskStatus, isStandby: boolean): Promise<boolean> {
     await this.store.check();
-    const record = await readTask(this.store, task.name);
+    const stored = await readTask(this.store, task.name);
+    if (task.consult === undefined) return this.isDueByRecord(task, status, stored, isStandby);
+    const { last, dueAtMs } = await task.consult(stored, !isStandby && this.mayRecord());
+    status.record = last && { ...last, everyMs: task.everyMs };
+    if (last !== null && !isStandby && !isDeepStrictEqual(stored, status.record))
+      await this.keep(task, status, last, last.succeededAt);
+    const pauseMs = status.retryAt === 0 ? -Infinity : status.retryAt - performance.now();
+    return this.hasCome(task, status, Math.max(dueAtMs - Date.now(), pauseMs), isStandby);
+  }
+
+  /** If the time has not come, it plans the next look. */
+  private hasCome({ everyMs }: Task, status: TaskStatus, leftMs: number, isStandby: boolean): boolean {
+    const graceMs = isStandby ? Math.min(STANDBY_MS, everyMs) : 0;
+    if (leftMs + graceMs <= 0 && performance.now() >= graceMs) return true;
+    status.lookAt = performance.now() + Math.min(LOOK_MS, leftMs > 0 ? leftMs : graceMs);
+    return false;
+  }
+
+  private async isDueByRecord(
+    task: Task,
+    status: TaskStatus,
+    record: TaskRecord | null,
+    isStandby: boolean,
+  ): Promise<boolean> {
     status.record = record;
     const recordedMs = lastSuccessMs(record, Date.now());
     const lastMs = (await task.findLastMs?.()) ?? recordedMs;
-    const leftMs = lastMs + task.everyMs - Date.now();
-    const graceMs = isStandby ? Math.min(STANDBY_MS, task.everyMs) : 0;
-    if (leftMs + graceMs <= 0 && performance.now() >= graceMs) return true;
-    status.lookAt = performance.now() + Math.min(LOOK_MS, leftMs > 0 ? leftMs : graceMs);
+    if (this.hasCome(task, status, lastMs + task.everyMs - Date.now(), isStandby)) return true;
     if (isStandby) return false;
     if (record === null || lastMs > Date.parse(record.endedAt) || lastMs - recordedMs > task.everyMs)
       await this.keep(

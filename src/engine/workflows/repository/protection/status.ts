@@ -2,16 +2,20 @@
 import { type DoctorCheck, good, warning, wrong } from '../../../model/doctor-check.ts';
 import { showDuration, showTime } from '../../../model/measure-words.ts';
 import { PRODUCTS } from '../../../products/index.ts';
+import { readStanding, type Standing } from '../attempts/standing.ts';
 import { findShipped } from '../history/model.ts';
 import { findNewest } from '../history/target.ts';
 import { type Backup, type Catalog, isFuture, isUsable, type Point } from '../history/types.ts';
-import { readHeldLease } from '../lease.ts';
+import { findWeakness } from '../history/weakness.ts';
+import { type ReadBackPromise, readHeldLease } from '../lease.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { GRACE_MS, isOverdue, lastSuccessMs, readTasks, type TaskRecord, type TaskRecords } from './tasks.ts';
+import { checkProof, checkVerification, describeTime, READ_THE_LOG } from './attempt-checks.ts';
+import { findOldestMs } from './losses.ts';
+import { type Proofs, readProofs, toTaskResult } from './proofs.ts';
+import { GRACE_MS, isOverdue, readTasks, type TaskRecord, type TaskRecords } from './tasks.ts';
 
 /** The same limit as that of the alert. */
 const BEHIND_MS = 60_000;
-const READ_THE_LOG = 'Read the log of snapshot follow';
 
 export interface Protection {
   /** Every write that was acknowledged before this time can be restored. Null if no time is proven. */
@@ -20,7 +24,9 @@ export interface Protection {
   lossMs: number | null;
   /** The host of the shipper that is running, or null. */
   shipper: string | null;
-  /** When a restore on a real server last succeeded. */
+  /** The earliest time that can be restored, or null. */
+  oldestAt: string | null;
+  /** When a restore of the present backup last succeeded on a real server. */
   provenAt: string | null;
   /** What a restore needs besides the repository. */
   needs: string[];
@@ -35,8 +41,12 @@ export interface ProtectionFacts {
     readonly host: string;
     readonly intervalMs?: number | undefined;
     readonly format?: number | undefined;
+    readonly readBack?: ReadBackPromise | undefined;
+    readonly doubt?: { readonly message: string; readonly hint: string } | undefined;
   } | null;
   readonly tasks: TaskRecords;
+  readonly proofs: Proofs;
+  readonly verifications: Standing;
   /** The title of the product, if a restore runs its program to apply the log. */
   readonly replayingProgram: string | null;
   /** Whether a log can replace the keys that unseal its snapshot. */
@@ -45,41 +55,62 @@ export interface ProtectionFacts {
 
 export async function readProtection(store: ObjectStore, catalog: Catalog): Promise<Protection> {
   const product = PRODUCTS.find(({ name }) => name === catalog.backups[0]?.record.product);
-  const [shipper, tasks, rules] = await Promise.all([
+  const [shipper, tasks, verifications, rules] = await Promise.all([
     readHeldLease(store),
     readTasks(store),
+    readStanding(store, 'verification', catalog.nowMs),
     product?.data?.loadReplayRules(),
   ]);
   return judgeProtection({
     catalog,
     shipper,
     tasks,
+    proofs: await readProofs(store, catalog, tasks.rehearsal, catalog.nowMs),
+    verifications,
     hasSeal: rules?.listKeyChanges != null,
     replayingProgram: rules?.apply == null ? null : (product?.title ?? null),
   });
 }
 
 export function judgeProtection(facts: ProtectionFacts): Protection {
-  const { catalog, shipper, tasks } = facts;
+  const { catalog, shipper, tasks, proofs } = facts;
+  const { nowMs } = catalog;
   const newest = findNewest(listRestorable(catalog));
   const shippedMs = Math.max(0, ...newest.map((backup) => findShippedMs(catalog, backup)));
   const isProven = shipper === null || shipper.format !== undefined;
   const completeMs = Math.max(findNewestSnapshot(catalog)?.atMs ?? 0, isProven ? shippedMs : 0);
-  const provenMs = lastSuccessMs(tasks.rehearsal, catalog.nowMs);
+  const weakness = findWeakness(catalog);
+  const everyMs = tasks.rehearsal?.everyMs;
   return {
-    completeAt: completeMs === 0 ? null : new Date(completeMs).toISOString(),
-    lossMs: completeMs === 0 ? null : Math.max(0, catalog.nowMs - completeMs),
+    completeAt: toTime(completeMs),
+    lossMs: completeMs === 0 ? null : Math.max(0, nowMs - completeMs),
     shipper: shipper?.host ?? null,
-    provenAt: provenMs === 0 ? null : new Date(provenMs).toISOString(),
+    oldestAt: toTime(findOldestMs(catalog)),
+    provenAt: toTime(proofs.provenMs),
     needs: newest[0] === undefined ? [] : listNeeds(newest[0], facts),
-    tasks,
+    tasks: {
+      ...tasks,
+      rehearsal: tasks.rehearsal && { ...tasks.rehearsal, succeededAt: null, ...toTaskResult(proofs) },
+    },
     checks: [
-      checkLoss(facts, newest, { completeMs, shippedMs }),
-      checkProof(tasks.rehearsal, catalog.nowMs),
-      ...checkTask('snapshots', tasks.snapshot, catalog.nowMs),
-      ...checkTask('pruning', tasks.prune, catalog.nowMs),
+      weakness === null ? checkLoss(facts, newest, { completeMs, shippedMs }) : checkWeakness(weakness, facts),
+      ...checkReadBack(facts),
+      checkProof(proofs, { everyMs, isWeak: weakness !== null, nowMs }),
+      ...checkVerification(facts.verifications, nowMs),
+      ...checkTask('snapshots', tasks.snapshot, nowMs),
+      ...checkTask('pruning', tasks.prune, nowMs),
     ],
   };
+}
+
+function toTime(atMs: number): string | null {
+  return atMs === 0 ? null : new Date(atMs).toISOString();
+}
+
+function checkWeakness(weakness: string, { shipper }: ProtectionFacts): DoctorCheck {
+  const save = 'Take a new snapshot with snapshot save --repo';
+  const wait = `The shipper on ${shipper?.host} takes a new snapshot by itself. If this stays for minutes, read its log`;
+  return wrong('backup', weakness, shipper === null ? `${save}, or start snapshot follow` : wait);
 }
 
 /** The newest snapshot that a majority has confirmed, and the time before which it holds every write. */
@@ -119,6 +150,8 @@ function checkLoss(
   if (shipper !== null) {
     if (nowMs - Math.max(completeMs, shippedMs) > BEHIND_MS + (shipper.intervalMs ?? 0))
       return wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
+    if (shipper.doubt !== undefined)
+      return warning('backup', `${loss}, but ${shipper.doubt.message}`, shipper.doubt.hint);
     if (shipper.format !== undefined) return good('backup', `${loss}, at most`);
     const doubt = `The shipper on ${shipper.host} is of an older version, which does not prove its log complete`;
     return warning('backup', `${loss}, at most. ${doubt}`, 'Upgrade the tool on that host, and restart the shipper');
@@ -136,18 +169,15 @@ function checkLoss(
   return (wasShipped ? wrong : warning)('backup', `${loss}, and no shipper is running`, fix);
 }
 
-function checkProof(record: TaskRecord | null, nowMs: number): DoctorCheck {
-  const provenMs = lastSuccessMs(record, nowMs);
-  const proven =
-    provenMs === 0 ? 'no proven restore is recorded' : `a restore was last proven at ${describeTime(provenMs, nowMs)}`;
-  if (record === null) return warning('restore', proven, 'Add --rehearse-every 7d to snapshot follow');
-  if (record.outcome === 'failed')
-    return wrong('restore', `the last rehearsal failed: ${record.detail}; ${proven}`, 'Run snapshot rehearse --repo');
-  if (record.outcome === 'incomplete')
-    return warning('restore', `${proven}. The last rehearsal was incomplete: ${record.detail}`, READ_THE_LOG);
-  return isOverdue(record, nowMs)
-    ? warning('restore', `${proven}, and the next is overdue`, READ_THE_LOG)
-    : good('restore', proven);
+/** Damage that is younger than the last reading may not be known yet. Versions up to 0.4.0 read nothing back. */
+function checkReadBack({ shipper, catalog: { nowMs } }: ProtectionFacts): DoctorCheck[] {
+  if (shipper?.readBack === undefined) return [];
+  const { atMs, limitMs } = shipper.readBack;
+  const read = `all that the newest restore needs was read or written after ${describeTime(atMs, nowMs)}`;
+  const limit = showDuration(limitMs);
+  return nowMs - atMs > limitMs
+    ? [wrong('read-back', `${read}, although the shipper should have read it again within ${limit}`, READ_THE_LOG)]
+    : [good('read-back', `${read}; damage is found within ${limit}`)];
 }
 
 function checkTask(name: string, record: TaskRecord | null, nowMs: number): DoctorCheck[] {
@@ -176,8 +206,4 @@ function listNeeds({ record, history }: Backup, { replayingProgram, hasSeal = fa
       : [`the program of ${replayingProgram}, which applies the log`]),
     "the servers' settings and certificates, and any password or token of the time of the backup",
   ];
-}
-
-function describeTime(atMs: number, nowMs: number): string {
-  return `${showTime(atMs)} (${showDuration(Math.max(0, nowMs - atMs))} ago)`;
 }

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { isFuture } from '../history/types.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { readJson, writeJson } from '../record.ts';
+import { readReplaceable, writeReplaceable } from '../replaceable.ts';
 
 /** In the order in which they run when several are due. */
 export const TASKS = ['snapshot', 'prune', 'rehearsal'] as const;
@@ -22,6 +22,8 @@ const TASK_RECORD = z.object({
   isOnlyBackup: z.boolean().optional(),
   /** Set if it has failed because an object is damaged, which a listing may not show. */
   foundDamage: z.boolean().optional(),
+  /** Set if the result only repeats what the history says. Versions up to 0.4.0 recorded a rehearsal nowhere else. */
+  isInHistory: z.boolean().optional(),
 });
 
 export type TaskRecord = z.output<typeof TASK_RECORD>;
@@ -29,11 +31,11 @@ export type TaskResult = Pick<TaskRecord, 'outcome' | 'detail' | 'foundDamage'>;
 export type TaskRecords = Record<TaskName, TaskRecord | null>;
 
 export function readTask(store: ObjectStore, task: TaskName): Promise<TaskRecord | null> {
-  return readJson(store, { name: `tasks/${task}.json`, schema: TASK_RECORD });
+  return readReplaceable(store, { name: `tasks/${task}.json`, schema: TASK_RECORD });
 }
 
 export function writeTask(store: ObjectStore, task: TaskName, record: TaskRecord): Promise<void> {
-  return writeJson(store, `tasks/${task}.json`, record);
+  return writeReplaceable(store, { name: `tasks/${task}.json`, schema: TASK_RECORD }, record);
 }
 
 export async function readTasks(store: ObjectStore): Promise<TaskRecords> {

@@ -1,0 +1,77 @@
+// The history of a repository, in the form of the drill history.
+import type { DrillRecord } from '../../model/drill-record.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import { showTime } from '../../model/measure-words.ts';
+import { type Attempt, describeOutcome, mayBeRunning, startOf } from '../repository/attempts/attempt.ts';
+import { findBasis, findChange } from '../repository/attempts/basis.ts';
+import { readAttempts } from '../repository/attempts/objects.ts';
+import { readCatalog, readExistingCatalog } from '../repository/catalog.ts';
+import type { ObjectStore } from '../repository/object-store.ts';
+import { listOlderAttempts } from '../repository/protection/proofs.ts';
+import { readTask } from '../repository/protection/tasks.ts';
+import { DEFAULT_LABEL, idOfAttempt, recordOfAttempt } from './rehearsal-record.ts';
+
+export interface RepositoryHistory {
+  /** The oldest first. */
+  readonly records: DrillRecord[];
+  readonly findings: Finding[];
+  /** The ids of the rehearsals that have passed, and do not count for the present backup. */
+  readonly outdated: ReadonlySet<string>;
+}
+
+/**
+ * @param repeat Returns the command that makes another attempt of a kind.
+ * @throws {UnknownStoreError} If there is neither a backup nor an attempt.
+ */
+export async function readRepositoryHistory(
+  store: ObjectStore,
+  repeat: (kind: Attempt['kind'], isEncrypted: boolean) => string,
+): Promise<RepositoryHistory> {
+  const [catalog, task, rehearsals, verifications] = await Promise.all([
+    readCatalog(store),
+    readTask(store, 'rehearsal'),
+    readAttempts(store, 'rehearsal'),
+    readAttempts(store, 'verification'),
+  ]);
+  const basis = await findBasis(catalog);
+  const older = listOlderAttempts(task, catalog, basis).filter(({ id }) => !rehearsals.some((each) => each.id === id));
+  const all = [...rehearsals, ...older, ...verifications].sort((a, b) => startOf(a) - startOf(b));
+  if (all.length === 0 && catalog.backups.length === 0) await readExistingCatalog(store);
+  const running = all.filter((attempt) => mayBeRunning(attempt, catalog.nowMs));
+  const ended = all.filter((attempt) => !running.includes(attempt));
+  const again = (kind: Attempt['kind']): string => repeat(kind, (basis?.recipients.length ?? 0) > 0);
+
+  const proofs = ended.filter(
+    ({ kind, mode, outcome }) => kind === 'rehearsal' && mode !== 'point' && outcome === 'passed',
+  );
+  const changeOf = ({ content }: Attempt): string | null => findChange(content?.basis, basis);
+  const lastProof = proofs.at(-1);
+  const findings = running.map((attempt) =>
+    warnOf(attempt, 'drill-unfinished', `has not ended on ${attempt.content?.host}`, ''),
+  );
+  for (const kind of ['rehearsal', 'verification'] as const) {
+    const last = ended.findLast((attempt) => attempt.kind === kind);
+    if (last?.outcome === 'begun' || last?.outcome === 'killed')
+      findings.push(warnOf(last, 'drill-unfinished', describeOutcome(last), again(kind)));
+  }
+  if (lastProof !== undefined && changeOf(lastProof) !== null)
+    findings.push(
+      warnOf(lastProof, 'drill-outdated', `does not count, because ${changeOf(lastProof)}`, again('rehearsal')),
+    );
+
+  // A repository is of one cluster, also where an attempt has failed before it knew the product.
+  const engine =
+    catalog.backups[0]?.record.product ?? all.findLast(({ content }) => content?.product)?.content?.product;
+  const run = { label: DEFAULT_LABEL, repository: store.location, engine: engine ?? 'unknown' };
+  return {
+    records: ended.map((attempt) => recordOfAttempt(attempt, { ...run, command: again(attempt.kind) })),
+    findings,
+    outdated: new Set(proofs.filter((proof) => changeOf(proof) !== null).map(idOfAttempt)),
+  };
+}
+
+function warnOf(attempt: Attempt, rule: string, problem: string, command: string): Finding {
+  return finding(rule, 'warn', `the ${attempt.kind} that began at ${showTime(startOf(attempt))} ${problem}`, {
+    fix: command && `Run ${command}`,
+  });
+}

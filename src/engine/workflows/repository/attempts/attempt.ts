@@ -1,0 +1,148 @@
+// A verification or a rehearsal in the history of a repository. docs/formats/repository-history.md describes the format.
+import os from 'node:os';
+import { z } from 'zod';
+import { operatorName } from '../../../operations/steps/operator.ts';
+import { isGone, markThisProcess, PROCESS_MARK } from '../process-mark.ts';
+import { nameByTime, timeInName } from '../record.ts';
+import { BASIS } from './basis.ts';
+
+export type AttemptKind = 'verification' | 'rehearsal';
+
+/** `point` is the rehearsal of a state that the operator chose, which says nothing about the newest one. */
+const MODES = ['scheduled', 'manual', 'point'] as const;
+
+/** If an attempt has several objects, the one whose outcome comes last here counts. */
+export const OUTCOMES = [
+  'begun',
+  'killed',
+  'interrupted',
+  /** Something was lacking that is no fault of the backup, such as a key, a program or room. */
+  'incomplete',
+  'passed',
+  /** The backup was restored, and a check or an unseal key of the operator's own did not pass. */
+  'check-failed',
+  /** An object was damaged or missing. */
+  'damaged',
+  'failed',
+] as const;
+
+export type Mode = (typeof MODES)[number];
+export type Outcome = (typeof OUTCOMES)[number];
+
+/** A scheduled rehearsal is ended after this long. An attempt without an end then counts as killed. */
+export const ATTEMPT_LIMIT_MS = 6 * 3_600_000;
+
+const LAST_MS = 9_999_999_999_999;
+const NAME = /^history\/(verification|rehearsal)\/\d{13}-(\d{8}T\d{9}Z-[0-9a-f]{8})\.([a-z]+)\.([a-z-]+)\.json$/;
+
+const count = z.int().nonnegative();
+
+/** Who made an attempt. It is all that the object of its beginning holds. */
+const ORIGIN = z.object({
+  host: z.string(),
+  operator: z.string(),
+  tool: z.string(),
+  ...PROCESS_MARK.shape,
+});
+
+/** No text in it comes from a server, or from a command of the operator's, because those can show stored values. */
+const EVIDENCE = z.object({
+  detail: z.string(),
+  product: z.string().optional(),
+  basis: BASIS.optional(),
+  /** The snapshot that was restored, and the last entry that was applied to it. */
+  snapshot: z.object({ object: z.string(), bytes: count, takenAt: z.string().nullable() }).optional(),
+  reached: z.object({ index: count.nullable(), time: z.string().nullable() }).optional(),
+  server: z.string().optional(),
+  restoreMs: z.number().optional(),
+  phases: z.array(z.object({ name: z.string(), ok: z.boolean(), atMs: z.number(), durationMs: z.number() })).optional(),
+  checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable() })).optional(),
+  /** What a verification has read. */
+  read: z.object({ snapshots: count, segments: count, undecrypted: count }).optional(),
+});
+
+export const CONTENT = z.object({ ...ORIGIN.shape, ...EVIDENCE.partial().shape, endedAt: z.iso.datetime().optional() });
+
+export type Content = z.output<typeof CONTENT>;
+export type Evidence = z.output<typeof EVIDENCE>;
+export type Ending = Evidence & { readonly outcome: Exclude<Outcome, 'begun'> };
+
+/** All that the name of an object says. */
+export interface AttemptName {
+  readonly kind: AttemptKind;
+  /** It holds the time of the beginning. */
+  readonly id: string;
+  readonly mode: Mode;
+  readonly outcome: Outcome;
+}
+
+export interface Attempt extends AttemptName {
+  /** Null if the object cannot be read. */
+  readonly content: Content | null;
+}
+
+export function folderOf(kind: AttemptKind): string {
+  return `history/${kind}`;
+}
+
+/** The time counts down, so that a listing begins with the newest attempt. */
+export function stemOf({ kind, id }: Pick<AttemptName, 'kind' | 'id'>): string {
+  return `${folderOf(kind)}/${String(LAST_MS - timeInName(id)).padStart(13, '0')}-${id}`;
+}
+
+export function nameAttempt(attempt: AttemptName): string {
+  return `${stemOf(attempt)}.${attempt.mode}.${attempt.outcome}.json`;
+}
+
+/** Returns null for any other object. */
+export function parseAttempt(name: string): AttemptName | null {
+  const [, kind, id = '', ...words] = NAME.exec(name) ?? [];
+  const mode = MODES.find((each) => each === words[0]);
+  const outcome = OUTCOMES.find((each) => each === words[1]);
+  if (mode === undefined || outcome === undefined || Number.isNaN(timeInName(id))) return null;
+  return { kind: kind as AttemptKind, id, mode, outcome };
+}
+
+/** An attempt of this process that begins now. */
+export function newAttempt(kind: AttemptKind, mode: Mode, tool: string, id = nameByTime(Date.now())): Attempt {
+  const content = { host: os.hostname(), operator: operatorName(), tool, ...markThisProcess() };
+  return { kind, id, mode, outcome: 'begun', content };
+}
+
+export function withEnding(begun: Attempt, { outcome, ...evidence }: Ending, endedMs = Date.now()): Attempt {
+  const origin = begun.content ?? { host: '', operator: '', tool: '', pid: 0, pidSpace: null };
+  return { ...begun, outcome, content: { ...origin, ...evidence, endedAt: new Date(endedMs).toISOString() } };
+}
+
+export function startOf({ id }: AttemptName): number {
+  return timeInName(id);
+}
+
+export function endOf(attempt: Attempt): number {
+  const endedAt = attempt.content?.endedAt;
+  return endedAt === undefined ? startOf(attempt) : Date.parse(endedAt);
+}
+
+/** An attempt without an end that may still get one. A restarted container keeps its host name, and no process. */
+export function mayBeRunning(attempt: Attempt, nowMs: number): boolean {
+  const { outcome, content } = attempt;
+  if (outcome !== 'begun' || nowMs - startOf(attempt) > ATTEMPT_LIMIT_MS) return false;
+  if (content === null) return true;
+  const wasRestarted = content.host === os.hostname() && content.pidSpace !== markThisProcess().pidSpace;
+  return !wasRestarted && !isGone(content);
+}
+
+/** Completes "the last rehearsal ". */
+export function describeOutcome({ outcome, content }: Attempt): string {
+  const where = content?.host ? ` on ${content.host}` : '';
+  if (outcome === 'begun' || outcome === 'killed') return `was killed${where} before it had a result`;
+  const verb = {
+    interrupted: 'was interrupted',
+    incomplete: 'was incomplete',
+    passed: 'passed',
+    'check-failed': 'failed',
+    damaged: 'found damage',
+    failed: 'failed',
+  }[outcome];
+  return outcome === 'interrupted' ? verb : `${verb}: ${content?.detail ?? 'its record cannot be read'}`;
+}

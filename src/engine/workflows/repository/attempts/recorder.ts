@@ -1,0 +1,84 @@
+// Adds to the history for a command that otherwise only reads, and that has to work without the right to write.
+import fs from 'node:fs';
+import path from 'node:path';
+import { DeclinedError, InspectorError, UsageError } from '../../../errors.ts';
+import { resultOrError } from '../../../live/failures.ts';
+import { type Finding, finding } from '../../../model/finding.ts';
+import { orElse } from '../../../system/or-else.ts';
+import { recordDamage } from '../damage.ts';
+import type { ObjectStore } from '../object-store.ts';
+import { SNAPSHOTS } from '../record.ts';
+import { LOG } from '../segment.ts';
+import { type Attempt, type Ending, withEnding } from './attempt.ts';
+import { writeAttempt } from './objects.ts';
+
+export class Recorder {
+  /** Why something could not be written. */
+  private failure: InspectorError | null = null;
+  private hasWritten = false;
+  private ending: Promise<Attempt> | null = null;
+
+  constructor(
+    private readonly store: ObjectStore,
+    readonly attempt: Attempt,
+  ) {}
+
+  /** Says what is not in the history. */
+  get findings(): Finding[] {
+    if (this.failure === null) return [];
+    const what = this.hasWritten ? 'not everything was' : 'nothing was';
+    const message = `${what} recorded in the repository: ${this.failure.message}`;
+    const fix = 'To let doctor and the shipper know the result, run it as a user who may write below history/';
+    return [finding('not-recorded', 'warn', message, { fix })];
+  }
+
+  begin(): Promise<void> {
+    return this.write(() => writeAttempt(this.store, this.attempt));
+  }
+
+  async noteDamage(found: Parameters<typeof recordDamage>[1]): Promise<void> {
+    if (found.damaged.length + (found.intact?.length ?? 0) > 0) await this.write(() => recordDamage(this.store, found));
+  }
+
+  /** Only the first ending counts. */
+  end(ending: Ending): Promise<Attempt> {
+    const ended = withEnding(this.attempt, ending);
+    return (this.ending ??= this.write(() => writeAttempt(this.store, ended)).then(() => ended));
+  }
+
+  private async write(work: () => Promise<unknown>): Promise<void> {
+    const result = await resultOrError(requireRepository(this.store).then(work));
+    if (result instanceof InspectorError) this.failure ??= result;
+    else this.hasWritten = true;
+  }
+}
+
+/** The ending of an attempt whose error says nothing about the backup. */
+export function toEnding(error: unknown): Ending {
+  if (error instanceof DeclinedError) return { outcome: 'interrupted', detail: error.message };
+  return { outcome: 'incomplete', detail: error instanceof InspectorError ? error.message : 'the tool has failed' };
+}
+
+/** It is asked before each write, because a volume can be unmounted meanwhile. */
+async function requireRepository(store: ObjectStore): Promise<void> {
+  for (const folder of [SNAPSHOTS, LOG])
+    for await (const _ of store.list(folder, '', { pageSize: 1 })) return requireOwner(store, folder);
+  throw new UsageError(`${store.location} holds no backup`, '');
+}
+
+/** Only their owner can read the files of a repository, so those that root adds would lock its shipper out. */
+function requireOwner({ location, isBucket }: ObjectStore, folder: string): void {
+  if (isBucket === true) return;
+  const owner = fs.statSync(path.join(location, folder), { throwIfNoEntry: false })?.uid;
+  if (owner === undefined || owner === process.geteuid?.()) return;
+  // A network filesystem may give the files of this user to that owner.
+  if (orElse(() => findOwnerOfNewFiles(location), owner) === owner) return;
+  throw new UsageError(`${location} belongs to the user ${owner}, who could not read what this user adds`, '');
+}
+
+function findOwnerOfNewFiles(directory: string): number {
+  const trial = fs.mkdtempSync(path.join(directory, '.owner-'));
+  const { uid } = fs.statSync(trial);
+  fs.rmdirSync(trial);
+  return uid;
+}

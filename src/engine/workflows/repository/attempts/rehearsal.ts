@@ -1,0 +1,148 @@
+// The part of `snapshot rehearse --repo` that concerns the repository: what is fetched, and what is recorded.
+import { CheckFailedError, CorruptDataError, RefusedError, type RuleId } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { SnapshotRehearsal } from '../../../model/verify-report.ts';
+import { planReplay, type Replay, type ReplayOptions } from '../../../operations/replay/plan.ts';
+import { readCatalog } from '../catalog.ts';
+import type { DamagedObject } from '../damage.ts';
+import { fetchBackup, type FetchedBackup, type FetchOptions } from '../fetch.ts';
+import type { Backup, Catalog } from '../history/types.ts';
+import type { ObjectStore } from '../object-store.ts';
+import { DamagedObjectError } from '../read-log.ts';
+import { confirmDamage } from '../verify.ts';
+import type { Attempt, Ending, Evidence } from './attempt.ts';
+import { findBasis } from './basis.ts';
+import { type Recorder, toEnding } from './recorder.ts';
+
+/** Without a target, these say that the repository has lost a part of its newest state. */
+const LOSSES: readonly RuleId[] = ['log-gap', 'no-good-backup'];
+/** These are about the content of the backup. Other refusals are about the command, or about this machine. */
+const FAULTS: readonly RuleId[] = ['other-history', 'forced-recovery'];
+/** The name of the checks that `--check` adds. */
+const OWN_CHECK = 'check';
+
+export class RepositoryRehearsal {
+  /** It is read before the download, so that a proof is never credited to a later change. */
+  private catalog: Catalog | null = null;
+  private damage: DamagedObject[] = [];
+  /** Set once it is known that the backup cannot be restored because of damage or loss. */
+  private isLost = false;
+
+  constructor(
+    private readonly store: ObjectStore,
+    readonly recorder: Recorder,
+  ) {}
+
+  private get wantsNewest(): boolean {
+    return this.recorder.attempt.mode !== 'point';
+  }
+
+  /** @throws {CorruptDataError} If the newest state is wanted, and cannot be reached. */
+  async openReplay(options: FetchOptions & ReplayOptions): Promise<Replay> {
+    const catalog = (this.catalog = await readCatalog(this.store));
+    this.isLost = catalog.backups.length === 0;
+    let fetched: FetchedBackup | undefined;
+    try {
+      fetched = await fetchBackup(this.store, options);
+      this.damage = [...fetched.damage];
+      const isShort = fetched.complete.index < fetched.knownEnd.index;
+      if (this.wantsNewest && (isShort || fetched.findings.some(({ rule }) => rule === 'earlier-history')))
+        throw this.explainLoss(catalog, fetched);
+      const replay = await planReplay({ ...fetched, members: [] }, options);
+      return { ...replay, findings: [...fetched.findings, ...replay.findings] };
+    } catch (error) {
+      if (error instanceof CorruptDataError && !this.isLost) await this.examine(error);
+      const isLoss = this.wantsNewest && error instanceof RefusedError && LOSSES.includes(error.rule);
+      throw isLoss ? this.explainLoss(catalog, fetched) : error;
+    } finally {
+      await this.recorder.noteDamage({ damaged: this.damage });
+    }
+  }
+
+  async endWith(report: SnapshotRehearsal): Promise<Attempt> {
+    const { snapshot, asOf, server, restoreMs, phases, checks } = report;
+    const backup = this.findBackup(snapshot.path);
+    return this.recorder.end({
+      ...judgeReport(report, this.recorder.attempt),
+      ...(await this.describeBackup(backup)),
+      snapshot: { object: snapshot.path.slice(this.store.location.length + 1), ...pickFacts(snapshot) },
+      reached: { index: asOf.index, time: asOf.time },
+      server: server ?? undefined,
+      restoreMs: restoreMs ?? undefined,
+      phases: phases.map(({ name, ok, atMs, durationMs }) => ({ name, ok, atMs, durationMs })),
+      checks: checks.map(({ name, ok }) => ({ name, ok })),
+    });
+  }
+
+  async failWith(error: unknown): Promise<Attempt> {
+    const isFault = error instanceof CheckFailedError || (error instanceof RefusedError && FAULTS.includes(error.rule));
+    const ending = toEnding(error);
+    const outcome = this.isLost ? 'damaged' : isFault ? 'failed' : ending.outcome;
+    return this.recorder.end({ ...ending, outcome, ...(await this.describeBackup(undefined)) });
+  }
+
+  private findBackup(file: string): Backup | undefined {
+    return this.catalog?.backups.find(({ record }) => file === `${this.store.location}/${record.object}`);
+  }
+
+  private async describeBackup(backup: Backup | undefined): Promise<Pick<Evidence, 'product' | 'basis'>> {
+    const { catalog } = this;
+    if (catalog === null) return {};
+    return { product: catalog.backups[0]?.record.product, basis: (await findBasis(catalog, backup)) ?? undefined };
+  }
+
+  private async examine(error: CorruptDataError): Promise<void> {
+    const backup = this.findBackup(error.file);
+    if (backup !== undefined)
+      this.damage.push(...((await unlessFailed(confirmDamage(this.store, backup.record))) ?? []));
+    this.isLost =
+      this.damage.length > 0 || (backup === undefined ? error instanceof DamagedObjectError : backup.defect !== null);
+  }
+
+  private explainLoss({ findings }: Catalog, fetched: FetchedBackup | undefined): CorruptDataError {
+    this.isLost = true;
+    const listed = findings.find(({ severity }) => severity === 'error');
+    const { object = listed?.file, problem = listed?.message ?? 'lacks entries that were stored' } =
+      this.damage[0] ?? {};
+    const earlier =
+      fetched === undefined
+        ? 'snapshot list --repo shows what is left'
+        : `To rehearse what is left, give --until ${fetched.complete.index}`;
+    return new CorruptDataError(
+      [this.store.location, object ?? []].flat().join('/'),
+      0,
+      `${problem}, so the newest state cannot be restored`,
+      `Take a new snapshot with snapshot save --repo, unless a running shipper does. ${earlier}`,
+    );
+  }
+}
+
+function pickFacts({ bytes, takenAt }: SnapshotRehearsal['snapshot']) {
+  return { bytes, takenAt };
+}
+
+/** The report's own sentence can quote a server or a check, and thus stored values. */
+function judgeReport({ verdict, detail, server, phases, checks }: SnapshotRehearsal, { mode }: Attempt): Ending {
+  if (verdict === 'pass') return { outcome: 'passed', detail };
+  const phase = phases.find(({ ok }) => !ok)?.name;
+  const named = (wanted: (check: (typeof checks)[number]) => boolean): string[] => [
+    ...new Set(checks.filter(wanted).map(({ name }) => name)),
+  ];
+  if (verdict === 'unverifiable') {
+    const unread = named(({ isUnread }) => isUnread === true);
+    if (unread.length > 0) return { outcome: 'incomplete', detail: `not checked: ${showList(unread)}` };
+    const hasStarted = phases.some(({ name, ok }) => name === 'start' && ok);
+    return { outcome: 'incomplete', detail: hasStarted ? `${server} was not unsealed` : 'no server could be started' };
+  }
+  const failed = named(({ ok }) => ok === false);
+  const isOwn = phase === 'unseal' || (failed.length > 0 && failed.every((name) => name === OWN_CHECK));
+  const shown = failed.map((name) => (name === OWN_CHECK ? '--check' : name));
+  return {
+    outcome: isOwn && mode !== 'scheduled' ? 'check-failed' : 'failed',
+    detail:
+      failed.length > 0
+        ? `these checks did not pass: ${showList(shown)}`
+        : `the phase ${phase ?? 'start'} did not succeed`,
+  };
+}
