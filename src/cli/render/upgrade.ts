@@ -170,7 +170,8 @@ function describeSnapshot(plan: UpgradePlan, snapshot: UpgradePlan['snapshot'], 
       : 'none recorded: take one before you begin, and plan with --snapshot <file>';
   const verb = snapshot.fileTime === undefined ? 'taken' : 'age not recorded, file written';
   const taken = snapshot.takenAt === null ? ', age not known' : `, ${verb} ${snapshot.takenAt}`;
-  return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}`;
+  const kept = snapshot.file === plan.snapshot?.file ? '' : ', not encrypted, kept until you remove it';
+  return `${snapshot.file}, ${showSize(snapshot.bytes)}${taken}${kept}`;
 }
 
 function describeRestart(plan: UpgradePlan, hasHosts: boolean): string {
