@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
+import { AwsClient } from 'aws4fetch';
 import { InspectorError } from '../../../src/engine/errors.ts';
 import { type ObjectStore, readObject } from '../../../src/engine/workflows/repository/object-store.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
+import { readElement } from '../../../src/engine/workflows/repository/s3/xml.ts';
 import { FaultyProxy } from '../../helpers/faulty-proxy.ts';
+import { readPage } from '../../helpers/manual.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 
@@ -42,6 +45,26 @@ export function useMinio(settings: Record<string, string> = {}): Bench {
   afterEach(() => bench.proxy?.close());
   after(() => bench.minio?.end());
   return bench;
+}
+
+/** The policies of the manual: all rights, those of a restore, and those of a shipper that cannot delete. */
+export function readPolicies(): string[] {
+  return [...readPage('docs/reference/s3.md').matchAll(/```json\n(\{\s+"Version".*?)```/gs)].map(([, text]) => text!);
+}
+
+/** Returns variables with keys from MinIO's own STS, which may do only what the policy allows. */
+export async function limitTo({ env, address }: Minio, policy: string): Promise<Record<string, string>> {
+  const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } = env;
+  const sts = new AwsClient({ accessKeyId, secretAccessKey, service: 'sts', region: 'us-east-1' });
+  const body = String(new URLSearchParams({ Action: 'AssumeRole', Version: '2011-06-15', Policy: policy }));
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+  const xml = await (await sts.fetch(`http://${address}/`, { method: 'POST', headers, body })).text();
+  return {
+    ...env,
+    AWS_ACCESS_KEY_ID: readElement(xml, 'AccessKeyId'),
+    AWS_SECRET_ACCESS_KEY: readElement(xml, 'SecretAccessKey'),
+    AWS_SESSION_TOKEN: readElement(xml, 'SessionToken'),
+  };
 }
 
 export function read(store: ObjectStore, name: string): Promise<Buffer | null> {

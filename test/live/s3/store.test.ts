@@ -8,15 +8,12 @@ import path from 'node:path';
 import { pipeline } from 'node:stream';
 import { mock } from 'node:test';
 import tls from 'node:tls';
-import { AwsClient } from 'aws4fetch';
 import { EXIT, RefusedError } from '../../../src/engine/errors.ts';
 import { inParallel } from '../../../src/engine/system/parallel.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
-import { readElement } from '../../../src/engine/workflows/repository/s3/xml.ts';
-import { ROOT } from '../../helpers/cli.ts';
 import { ClusterCertificates } from '../../helpers/cluster-certificates.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
-import { failure, LARGE, listNames, putAll, read, useMinio } from './bench.ts';
+import { failure, LARGE, limitTo, listNames, putAll, read, readPolicies, useMinio } from './bench.ts';
 
 const VERSIONING = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
 
@@ -175,23 +172,8 @@ describe('the S3 store on MinIO', () => {
   });
 
   describe('with the examples of docs/reference/s3.md', () => {
-    const page = fs.readFileSync(path.join(ROOT, 'docs/reference/s3.md'), 'utf8');
-    const [shipper = '', restore = ''] = [...page.matchAll(/```json\n(.*?)```/gs)].map(([, text]) => text);
-
-    /** MinIO's own STS issues keys that may do only what the policy allows. */
-    async function openWith(policy: string): Promise<S3Store> {
-      const { AWS_ACCESS_KEY_ID: accessKeyId = '', AWS_SECRET_ACCESS_KEY: secretAccessKey = '' } = bench.minio.env;
-      const sts = new AwsClient({ accessKeyId, secretAccessKey, service: 'sts', region: 'us-east-1' });
-      const body = String(new URLSearchParams({ Action: 'AssumeRole', Version: '2011-06-15', Policy: policy }));
-      const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-      const xml = await (await sts.fetch(`http://${bench.minio.address}/`, { method: 'POST', headers, body })).text();
-      return new S3Store('s3://backups/etcd', {
-        ...bench.minio.env,
-        AWS_ACCESS_KEY_ID: readElement(xml, 'AccessKeyId'),
-        AWS_SECRET_ACCESS_KEY: readElement(xml, 'SecretAccessKey'),
-        AWS_SESSION_TOKEN: readElement(xml, 'SessionToken'),
-      });
-    }
+    const [shipper = '', restore = ''] = readPolicies();
+    const openWith = async (policy: string) => new S3Store('s3://backups/etcd', await limitTo(bench.minio, policy));
 
     it('lets a shipper do everything, and a restore only read', async () => {
       const [writer, reader] = [await openWith(shipper), await openWith(restore)];
