@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
-import { repoRestoreFlags } from '../../cli/data/flags.ts';
+import { parseTime, repoRestoreFlags } from '../../cli/data/flags.ts';
+import { readEdgeRows, replayLines } from '../../cli/data/replay.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag, withJoinedLists } from '../../cli/flags/common.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { rehearsalFlags, serverOptions } from '../../cli/flags/rehearsal.ts';
@@ -17,6 +18,9 @@ import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY, SALVAGE_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
+import { refuseStaleConfirmation, pointFlags, waysPastServing, withTarget } from '../../cli/recover/rewind.ts';
+import type { Style } from '../../cli/render/style.ts';
+import { OtherTargetError } from '../../engine/workflows/recover/run/rewind.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines, standingLines } from '../../cli/render/run.ts';
 import { EXIT, InspectorError, OtherPasswordError, UsageError } from '../../engine/errors.ts';
@@ -46,8 +50,11 @@ If the last copy is damaged, the run repairs it where that is exact. --salvage a
 records, and the preview then lists them.
 
 A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
-Replaying an etcd log needs etcd on this machine. The logs of hosts that --replace names are left out. Restored data has the
-users and tokens of the backup, so your credentials are checked against it first.
+An etcd log is applied by the etcd of this machine, or else by that of a host. The logs of hosts that --replace names are
+left out. Restored data has the users and tokens of the backup, so your credentials are checked against it first.
+
+With --repo, --before or --until rewinds the cluster to that point, whatever the hosts hold, and discards every later
+write. A cluster that serves is rewound only if --replace names every host.
 
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are
 kept in a case directory on this machine. With --host, a full copy of the data is kept there too, unless you add
@@ -65,6 +72,7 @@ and 9 if there is no data to recover from.`;
     '--container etcd-1,etcd-2,etcd-3',
     '--profile prod --snapshot backup.db --execute --confirm 8c6d8b45 # Run from a script, without prompts',
     '--profile prod --repo s3://backups/etcd --identity key.txt',
+    '--profile prod --repo s3://backups/etcd --before 2026-03-14T09:30Z # Rewind to a point in time',
   ];
   static override commonFlags = ['host', 'statefulset', 'execute', 'confirm', 'data-on-hosts', 'snapshot', 'repo'];
   static override controlsServices = true;
@@ -86,6 +94,7 @@ and 9 if there is no data to recover from.`;
     'data-on-hosts': choices.toggle('Back up the old data on its host instead of copying all of it here (recommended)'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,
+    ...pointFlags,
     ...changeFlags,
     ...clusterFlags,
     ...encryptionFlags,
@@ -100,10 +109,7 @@ and 9 if there is no data to recover from.`;
     if (module !== undefined && !fs.existsSync(module))
       throw new UsageError(`--machine-module ${module}: no such file`, 'Name a JavaScript module on this machine');
     this.checkOverrides(OVERRIDES['recover run']);
-    if (flags.snapshot !== undefined && flags.repo !== undefined)
-      throw new UsageError('--snapshot and --repo cannot be combined', 'Give one of them');
-    if (flags['reset-password'] === true && (flags.snapshot ?? flags.repo) === undefined)
-      throw new UsageError('--reset-password applies only to a restore', 'Name a backup with --snapshot or --repo');
+    checkBackupFlags(flags);
     const named = await openHosts({ ...flags, lab: undefined });
     if (named !== null) return this.runOn(named, flags, false);
     if (this.globals.json || !CAN_ASK)
@@ -139,6 +145,10 @@ and 9 if there is no data to recover from.`;
       const pinned = flags.statefulset === undefined ? flags : { ...flags, statefulset, context };
       return await this.carryOut(prepared, pinned, isGuided);
     } catch (error) {
+      if (error instanceof OtherTargetError) {
+        const next = [withTarget(this.commandAsGiven(flags), error.target), ...error.next];
+        throw withPartialResult(error, { data: null, next });
+      }
       if (!(error instanceof UnseenHostsError) || prepared !== undefined) throw error;
       throw withPartialResult(error, { data: null, next: error.waysOn(this.commandAsGiven(flags)) });
     } finally {
@@ -165,6 +175,8 @@ and 9 if there is no data to recover from.`;
       repo: flags.repo,
       identity: flags.identity,
       timeline: flags.timeline,
+      beforeMs: flags.before === undefined ? undefined : parseTime(flags.before),
+      until: flags.until,
       binary: flags.binary,
       keep: flags.keep,
       replace: splitCommas(flags.replace ?? []),
@@ -196,10 +208,13 @@ and 9 if there is no data to recover from.`;
     const severe = whySevere(preview);
     const again = withFlags(shown, executeFlags(preview.confirm, true));
     this.keepIn(preview.caseDir);
-    if (conflict !== null) return answerConflict(conflict, preview, shown);
+    if (conflict !== null) return answerConflict(conflict, preview, shown, flags);
     if (flags.execute !== true && (preview.installer?.steps.length ?? 0) > 0)
       return { data: preview, screen: (style) => runLines(preview, style) };
     if (prepared.obstacles.length > 0) throw this.refuse({ ...prepared, preview }, shown);
+    const word = confirmingWord(prepared, flags.confirm);
+    if (hasWork) refuseStaleConfirmation(preview, word, flags.confirm, again);
+    const screen = await this.drawPreview(preview, prepared);
     // A command that is repeated after its work is done still carries the id of the cluster that it replaced.
     const consent = !hasWork
       ? flags.execute
@@ -207,15 +222,11 @@ and 9 if there is no data to recover from.`;
         : 'preview'
       : await consentTo({
           ...flags,
-          clusterId: confirmingWord(prepared, flags.confirm),
-          isStandIn: preview.clusterId === null,
+          clusterId: word,
+          isStandIn: preview.confirm !== preview.clusterId,
           isLab: false,
           severe: severe ?? (isGuided ? 'it starts servers' : null),
-          preview: (style) => [
-            ...runLines(preview, style),
-            '',
-            `  ${preview.clusterId === null ? 'The data has no cluster id. Confirm with' : 'Cluster id'}: ${preview.confirm}`,
-          ],
+          preview: (style) => [...screen(style), '', `  ${nameConfirmation(preview)}: ${preview.confirm}`],
         });
     const recommended = (flags.statefulset ?? flags.container) === undefined ? { 'data-on-hosts': true } : {};
     const removal = removeExtraMember(preview, flags);
@@ -225,7 +236,7 @@ and 9 if there is no data to recover from.`;
         next: hasWork
           ? [withFlags(shown, { ...recommended, ...executeFlags(preview.confirm, severe !== null) })]
           : removal,
-        screen: (style) => runLines(preview, style),
+        screen,
       };
 
     if (hasWork) this.changing(again, () => prepared.soFar());
@@ -244,6 +255,13 @@ and 9 if there is no data to recover from.`;
       next: isDone ? [] : [...removal, withPresentVoters(hasWork ? again : shown, report)],
       screen: (style) => runLines(report, style),
     };
+  }
+
+  /** A time is only a guess at the mistake, so a rewind shows the entries on both sides of it. */
+  private async drawPreview(preview: RunReport, { replay }: PreparedRun): Promise<(style: Style) => Iterable<string>> {
+    if (preview.rewind === undefined || replay === undefined) return (style) => runLines(preview, style);
+    const edge = await readEdgeRows(replay, this.globals.redact);
+    return (style) => [...runLines(preview, style), '', ...replayLines({ ...replay.report, state: null }, edge, style)];
   }
 
   private redacted(report: RunReport): RunReport {
@@ -276,10 +294,36 @@ and 9 if there is no data to recover from.`;
   }
 }
 
+/** @throws {UsageError} If the flags about a backup do not fit together. */
+function checkBackupFlags({ snapshot, repo, before, until, salvage, ...flags }: RunFlags): void {
+  if (snapshot !== undefined && repo !== undefined)
+    throw new UsageError('--snapshot and --repo cannot be combined', 'Give one of them');
+  if (flags['reset-password'] === true && (snapshot ?? repo) === undefined)
+    throw new UsageError('--reset-password applies only to a restore', 'Name a backup with --snapshot or --repo');
+  if ((before ?? until) === undefined) return;
+  if (repo === undefined)
+    throw new UsageError(
+      '--before and --until need the log of a backup repository',
+      'Add --repo. To stop inside the log of a member, use snapshot restore with --replay',
+    );
+  if (salvage === true || flags.keep !== undefined)
+    throw new UsageError(
+      '--keep and --salvage cannot be combined with a rewind, which uses the data of no host',
+      'Leave them out, or leave out --before and --until',
+    );
+  if (before !== undefined) parseTime(before);
+}
+
+function nameConfirmation({ clusterId, confirm }: RunReport): string {
+  if (clusterId === null) return 'The data has no cluster id. Confirm with';
+  return confirm === clusterId ? 'Cluster id' : 'Confirm with';
+}
+
 function answerConflict(
   conflict: NonNullable<PreparedRun['conflict']>,
   preview: RunReport,
   shown: ToolCommand<'recover run'>,
+  flags: RunFlags,
 ): Answer<RunReport> {
   const rule = 'rule' in conflict && typeof conflict.rule === 'string' ? conflict.rule : 'no-source';
   return {
@@ -287,7 +331,10 @@ function answerConflict(
     findings: [finding(rule, 'error', preview.summary, { fix: conflict.hint })],
     findingsDecide: false,
     exits: [conflict.exitCode],
-    next: [...(preview.offersSalvage ? [withFlags(shown, { salvage: true })] : []), ...conflict.next],
+    next: [
+      ...(preview.offersSalvage ? [withFlags(shown, { salvage: true })] : []),
+      ...(rule === 'cluster-serves' ? waysPastServing(preview, shown, flags) : conflict.next),
+    ],
     screen: (style) => runLines(preview, style, conflict.hint),
   };
 }
@@ -322,7 +369,8 @@ function isContained({ hosts }: OpenedHosts): boolean {
 }
 
 /** Starting servers needs no confirmation. */
-function whySevere({ source, hosts }: RunReport): string | null {
+function whySevere({ source, hosts, rewind }: RunReport): string | null {
+  if (rewind !== undefined && source !== null) return `the rewind discards every write after entry ${rewind.index}`;
   if (source !== null) return `the cluster is rebuilt from ${source}`;
   return hosts.some(({ action }) => action === 'rejoin' || action === 'join') ? 'members are replaced' : null;
 }

@@ -50,7 +50,7 @@ export function askAboutVoters(ask: AskOthers, { evidence }: DiskFacts, product:
   });
 }
 
-export function describeProduct({ name, title, membership, recovery }: Product): CourseFacts['product'] {
+export function describeProduct({ name, title, membership, recovery, data }: Product): CourseFacts['product'] {
   return {
     name,
     title,
@@ -58,6 +58,7 @@ export function describeProduct({ name, title, membership, recovery }: Product):
     learnsNewAddresses: membership.learnsNewAddresses,
     recognisesDefaults: recovery.holdsOnlyDefaults !== null,
     recognisesOwnCommands: recovery.foundsWithoutRevision,
+    restoresKeys: data?.loadKeyRules != null,
     forcingCutsLog: recovery.forcingCutsLog,
   };
 }

@@ -12,6 +12,34 @@ export interface ReplayedLog {
   entries(): Iterable<ReplicatedEntry>;
 }
 
+/** The server's program on one of the cluster's own machines. */
+export interface RemoteProgram {
+  readonly host: string;
+  /** Whether it runs in the container of a running server. Otherwise it starts in the copied directory. */
+  readonly isContained: boolean;
+  /**
+   * Lets the program work on a copy of a directory until it ends by itself, and returns the end of its output. The
+   * local file `result` is then replaced by that of the copy.
+   */
+  run(job: RemoteJob): Promise<string>;
+}
+
+export interface RemoteJob {
+  readonly directory: string;
+  readonly result: string;
+  /** Is called first, with the path at which the program will find the directory. Returns the program's arguments. */
+  readonly prepare: (place: string) => string[];
+  readonly timeoutMs: number;
+}
+
+/** Returns a program whose version fits, or else what each host has said. */
+export type FindRemoteProgram = (
+  fits: (version: string) => boolean,
+) => Promise<(RemoteProgram & { readonly version: string }) | { readonly reasons: readonly string[] }>;
+
+/** The finding that says which host applies a log. */
+export const REPLAYED_ON_HOST = 'replayed-on-host';
+
 export interface ReplayJob {
   /** The unpacked snapshot. Null stands for the empty state of a new cluster. */
   readonly base: { readonly file: string; readonly report: SnapshotFileReport } | null;
@@ -20,6 +48,8 @@ export interface ReplayJob {
   readonly scratch: string;
   /** The value of `--binary`. */
   readonly binary: string | undefined;
+  /** Is used if no program was named, and this machine has none that fits. */
+  readonly findRemote?: FindRemoteProgram | undefined;
   /** Keeps the old versions of keys, where that cannot change the outcome of an entry. */
   readonly keepsHistory?: boolean;
 }

@@ -82,8 +82,11 @@ export interface BackupToRestore {
   readonly resetsPassword: boolean;
   /** The entries that are going to be replayed on the snapshot. */
   entries(): Iterable<ReplicatedEntry>;
-  /** Replays them, if the product does that beforehand, which can take long. The file exists until `work` has ended. */
-  withResult<T>(work: (file: string) => Promise<T>): Promise<T>;
+  /**
+   * Replays them, if the product does that beforehand, which can take long. The file exists until `work` has ended.
+   * Null in a preview that would have to use a host for this.
+   */
+  readonly withResult: (<T>(work: (file: string) => Promise<T>) => Promise<T>) | null;
   readRecords(onRecord: (type: string, key: string, value: Uint8Array) => void): Promise<void>;
 }
 

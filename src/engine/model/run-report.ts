@@ -1,6 +1,7 @@
 import type { InstallerProcedure } from './cluster-installer.ts';
 import type { DraftedEdit } from './forecast.ts';
 import type { Salvage } from './salvage.ts';
+import type { StateAsOf } from './state-as-of.ts';
 
 /** What `recover run` does, from the least to the most invasive. With `conflict`, a person has to decide. */
 export type Situation = 'healthy' | 'start' | 'replace' | 'recover' | 'restore' | 'conflict';
@@ -98,6 +99,13 @@ export interface GivenUpWrites {
   readonly listCommand: string | null;
 }
 
+/** What the operator has asked of a repository, by the names of the flags. */
+export interface RestoreTarget {
+  readonly before?: string;
+  readonly until?: number;
+  readonly timeline?: number;
+}
+
 /** The answer of `recover run`. After a change, the case keeps it in `run.json`. All times are ISO 8601. */
 export interface RunReport {
   /** `partial` means that the cluster does not have all its voters yet. */
@@ -115,6 +123,8 @@ export interface RunReport {
   readonly clusterId: string | null;
   /** The host or the snapshot whose data is kept, in the situations `recover` and `restore`. */
   readonly source: string | null;
+  /** With `--before` or `--until`, the state that the cluster goes back to. */
+  readonly rewind?: StateAsOf;
   /** What may be lost, as sentences. `verdict` is `none` only if that is proven. */
   readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
   /** Set if the data of the source is damaged, with what is saved of it. */

@@ -8,6 +8,10 @@ export const RUNNING = {
         'The hosts hold different clusters or histories, or a host or the snapshot has more than the serving cluster.',
       remedy: 'Check the host names. Choose the data with `--keep <host>`, or give it up with `--replace <host>`.',
     },
+    'cluster-serves': {
+      cause: 'A rewind with `--before` or `--until` would stop a cluster that serves, and discard its later writes.',
+      remedy: 'Put single keys back with `kv restore`. To rewind the whole cluster, name every host with `--replace`.',
+    },
     'start-cannot-help': {
       cause:
         'A server runs without finding the leader or catching up with it, and the last `recover run` has already waited for it in vain. Or it lacks no entry, and its leader has called it unhealthy for 30 seconds.',

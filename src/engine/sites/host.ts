@@ -53,6 +53,11 @@ export interface Container {
    * @returns Null if nothing there can try it.
    */
   reachAsServer(address: string, timeoutMs: number): Promise<Reach | null>;
+  /**
+   * Runs a program of the server's image in its running container, which needs no shell. A failure is in the result.
+   * After the time limit the program may still run.
+   */
+  runProgram(words: readonly string[], timeoutMs: number): Promise<HostResult>;
   /** Reads what the server has at a path. */
   readFile(path: string): Promise<ContainerFile>;
   /** The line that the operator types on this machine to run a command in the container, with a terminal. */

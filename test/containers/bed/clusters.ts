@@ -47,11 +47,11 @@ export abstract class ContainerCluster {
     }
   }
 
-  /** Checks that the cluster has three voters, and that each member gives out all keys. */
+  /** Checks that the cluster has all its voters, and that each member gives out all keys. */
   async assertWhole(): Promise<void> {
     for (const member of this.members) {
       assert.equal(await waitFor('the keys', () => this.countKeys(member), 120_000, 500), KEYS);
-      await waitFor('three voters', async () => (await this.countVoters(member)) === 3, 120_000, 500);
+      await waitFor('all voters', async () => (await this.countVoters(member)) === this.members.length, 120_000, 500);
     }
   }
 

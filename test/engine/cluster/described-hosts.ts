@@ -38,7 +38,7 @@ const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
-   stalled failed alone unseen cut earlier unstartable deleted unexamined minutes`.split(/\s+/),
+   stalled failed alone unseen cut earlier unstartable deleted unexamined minutes until`.split(/\s+/),
 );
 
 export class Described {
@@ -149,6 +149,7 @@ export class Described {
     return {
       snapshot: { path: 'night.db', index: Number(words['index']), state, confState } as never,
       flag: 'shipped' in words ? '--repo' : '--snapshot',
+      point: words['until'] && `at entry ${words['until']}`,
       shippedTo: Number(words['shipped'] ?? 0),
       ageMs: 'minutes' in words ? Number(words['minutes']) * 60_000 : undefined,
       product: words['of'] === undefined ? null : { name: words['of'], title: productNamed(words['of']).title },

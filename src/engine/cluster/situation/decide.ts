@@ -13,6 +13,7 @@ import { guardLostFiles } from './lost-files.ts';
 import { groupClusters, type ServingCluster } from './members.ts';
 import { forecastDecision } from './obstacles.ts';
 import { findOldVoters } from './old-voters.ts';
+import { rewind } from './rewind.ts';
 import { guardRebuild } from './unseen-voters.ts';
 import { withCluster } from './with-cluster.ts';
 
@@ -88,6 +89,9 @@ function chooseFromData(notes: Deliberation): Draft {
   // Data that was half set aside is no member's data.
   notes.discard(notes.hosts.filter((host) => notes.historyOf(host).rejoin === 'setting-aside'));
   for (const host of clusters.filter(isUnused).flatMap(({ hosts }) => hosts)) notes.unused.add(host);
+  const { backup } = notes.facts;
+  if (rebuild === null && backup?.point !== undefined)
+    return guardRebuild(notes, rewind(notes, backup, backup.point, clusters));
 
   const serving = clusters.filter(({ hosts }) => hosts.some((host) => !notes.discarded.has(host)));
   const wanted =

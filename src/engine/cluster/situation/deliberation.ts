@@ -61,6 +61,9 @@ export class Deliberation {
     this.hosts = facts.hosts;
     this.kept = flags.keep === null ? null : this.named(flags.keep, '--keep');
     for (const word of flags.replace) {
+      // The command of a rewind names every host, and must stay the same when a missing one is back.
+      if (facts.backup?.point !== undefined && facts.missing.some(({ host }) => host === word.replace(/^.*@/, '')))
+        continue;
       const host = this.named(word, '--replace');
       if (host === this.kept) throw new UsageError(`--keep and --replace both name ${word}`, 'Choose one of them');
       // When a command is repeated, a host that it has already replaced stays as it is.

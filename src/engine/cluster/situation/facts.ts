@@ -82,6 +82,8 @@ export const NO_RUN: RunFacts = { caseDir: '', rebuild: null, oldVoters: null, r
 export interface BackupFacts {
   readonly snapshot: SnapshotFileReport;
   readonly flag: '--snapshot' | '--repo';
+  /** Set if the operator has named a point to go back to. It completes "its state ". */
+  readonly point?: string | undefined;
   /** The last entry that the log of the repository proves committed, or 0. */
   readonly shippedTo: number;
   /** Absent if the snapshot does not say when it was taken. */
@@ -101,6 +103,8 @@ export interface CourseFacts {
     readonly recognisesOwnCommands: boolean;
     /** Whether the question `aheadOfLog` can have the answer yes. */
     readonly forcingCutsLog: boolean;
+    /** Whether `kv restore` works for it. */
+    readonly restoresKeys: boolean;
   };
   /** The title of the installer that owns the cluster. Its own commands then carry the course out. */
   readonly installer?: string | undefined;

@@ -195,7 +195,7 @@ function fromRanking(notes: Deliberation, ranking: Ranking): Draft {
   const { backup } = notes.facts;
   const { report, clusterId } = ranking.outcome;
   const source = findSource(ranking);
-  if (source === undefined && backup !== null) return restore(notes, ranking, 'No host has usable data', null);
+  if (source === undefined && backup !== null) return restoreBackup(notes, ranking, 'No host has usable data', null);
   if (source === undefined) return fromNonVoter(notes, ranking) ?? noSource(notes, ranking);
 
   const placements = ranking.disks.map((disk) => ({ host: disk.host, addresses: recordedAddresses(disk, source) }));
@@ -286,18 +286,18 @@ function preferBackup(notes: Deliberation, backup: BackupFacts, ranking: Ranking
   if (notes.kept === null && isAhead(backup.snapshot, lastEntry.index, revision))
     return serversOf(backup.snapshot).length === 0
       ? foreignSnapshot(notes, backup, ranking.disks)
-      : restore(notes, ranking, `The snapshot is further on than ${name}`, null);
+      : restoreBackup(notes, ranking, `The snapshot is further on than ${name}`, null);
   if (notes.kept === null && notes.facts.run.rebuild === null) {
     const { isReplayed, refusal, doubt } = notes.inquiry.ask('restore', { hosts: hostNames(ranking), rival: name });
     if (isReplayed || refusal !== null)
-      return restore(notes, ranking, `The snapshot and the log hold more than ${name}`, name);
+      return restoreBackup(notes, ranking, `The snapshot and the log hold more than ${name}`, name);
     if (doubt !== null) notes.risks.push(doubt);
   }
   notes.noteUnusedSnapshot(`${name} holds at least as much`);
   return null;
 }
 
-function restore(notes: Deliberation, ranking: Ranking, why: string, rival: string | null): Draft {
+export function restoreBackup(notes: Deliberation, ranking: Ranking, why: string, rival: string | null): Draft {
   const { refusal, effect, loss, risks } = notes.inquiry.ask('restore', { hosts: hostNames(ranking), rival });
   if (refusal !== null) return notes.conflict(refusal);
   const [first] = notes.hosts as [HostFacts];

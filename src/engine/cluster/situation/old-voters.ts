@@ -64,8 +64,8 @@ export function checkOtherVoters(notes: Deliberation, source: ReadDisk): void {
  * its data or its address. Its name is not enough, because a new machine may have been given the same one.
  */
 export function findOldVoters(notes: Deliberation, decision: Decision): OldVoters | null {
-  const former =
-    decision.ranked !== null && decision.source !== null ? readVoters(notes, decision) : notes.facts.run.oldVoters;
+  const isChosen = decision.ranked !== null && decision.source !== null;
+  const former = decision.oldVoters ?? (isChosen ? readVoters(notes, decision) : notes.facts.run.oldVoters);
   if (former === null) return null;
   const disks = [...notes.disks.values()].filter((disk) => !isBlank(disk));
   const source = decision.situation === 'recover' ? disks.find(({ host }) => host.name === decision.source) : undefined;

@@ -34,12 +34,12 @@ export function placeArguments(listing: Listing): string[] {
 }
 
 /** Empty if the server runs in a container, or through another program. */
-function installedProgram({ program }: Server): string {
+export function installedProgram({ program }: Server): string {
   return program?.length === 1 ? (program[0] ?? '') : '';
 }
 
 /** Empty unless the process that has the files open is the server. */
-function serverPid({ product }: Server, { user }: Listing): string {
+export function serverPid({ product }: Server, { user }: Listing): string {
   return user !== null && user.program === product.server?.onHost?.processName ? user.pid : '';
 }
 

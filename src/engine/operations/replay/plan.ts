@@ -1,5 +1,5 @@
 import os from 'node:os';
-import type { ReplayedLog, ReplayRules } from '../../disk/replay.ts';
+import { type FindRemoteProgram, REPLAYED_ON_HOST, type ReplayedLog, type ReplayRules } from '../../disk/replay.ts';
 import { CheckFailedError, RefusedError } from '../../errors.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -44,6 +44,7 @@ export interface ReplaySources {
 
 export interface ReplayOptions extends ReplayTarget {
   readonly binary?: string | undefined;
+  readonly findRemote?: FindRemoteProgram | undefined;
   readonly scratch?: string | undefined;
   readonly overrides?: readonly string[] | undefined;
 }
@@ -79,6 +80,8 @@ export interface Replay {
   readonly report: ReplayReport;
   readonly asOf: StateAsOf;
   readonly findings: readonly Finding[];
+  /** Whether `withResult` puts temporary files on a host, because the program of that applies the log. */
+  readonly isAppliedOnHost: boolean;
   /** The last entries that are kept, and the first ones that are dropped. */
   readEdge(): ReplicatedEntry[];
   /** The result exists until `work` has ended. */
@@ -97,7 +100,7 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
   const to = chooseEnd(stream, snapshot, rules, options, findings);
   const last = { index: to, term: stream.pieceAt(to)?.term ?? 0 };
   const log: ReplayedLog = { last, entries: () => stream.entries({ from: after + 1, to }) };
-  const job = { base: snapshot, log, binary: options.binary };
+  const job = { base: snapshot, log, binary: options.binary, findRemote: options.findRemote };
   if (to > after) findings.push(...(await rules.review(job, options.overrides ?? [])));
   if (rules.splitsCalls) findings.push(...warnOfTornCall(stream, to, rules));
   const newKeys = rules.listKeyChanges?.(log.entries()).findLast(({ needs }) => needs !== null)?.needs;
@@ -114,6 +117,7 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
     base,
     log,
     findings,
+    isAppliedOnHost: findings.some(({ rule }) => rule === REPLAYED_ON_HOST),
     asOf: describeState(sources, stream, rules, to),
     report: {
       from: after + 1,

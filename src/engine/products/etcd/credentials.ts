@@ -56,7 +56,12 @@ function askDisk({ connection, dataDir }: CredentialFacts): MissingCredentials |
 
 async function askBackup(connection: Connection, backup: BackupToRestore): Promise<MissingCredentials | null> {
   const read = async (file: string) => tryReadAuth(file, connection);
-  const auth = await (changesUsers(backup) ? backup.withResult(read) : read(backup.file));
+  const auth = await (changesUsers(backup) ? backup.withResult?.(read) : read(backup.file));
+  if (auth === undefined)
+    return doubt(
+      'the log changes the users, and is not applied for a preview',
+      'The run checks your login before it stops a server',
+    );
   const { user: login = null } = connection;
   if (auth === null) return doubt('the users in the backup cannot be read, so it is not known who may log in', HINT);
   if (!auth.isEnabled)

@@ -132,6 +132,10 @@ export class ContainerHost implements Host, Container {
     return tryConnection(place, address, timeoutMs);
   }
 
+  async runProgram(words: readonly string[], timeoutMs: number): Promise<HostResult> {
+    return (await this.engine()).call(['exec', this.containerName, ...words], { timeoutMs });
+  }
+
   private async tryWay(way: Way, address: string, timeoutMs: number, options: ReachOptions): Promise<Reach> {
     if (way.kind === 'stopped') return 'closed';
     if (way.kind === 'published' && this.isLocal) return reachPublished(way.address, timeoutMs);

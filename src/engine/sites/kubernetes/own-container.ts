@@ -9,6 +9,7 @@ import { stopOf } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
 const CRASH_LOOP_SECONDS = 2;
+const KEPT_CHARS = 4096;
 
 /** Runs scripts in the container of a server. That needs no second pod, and so leaves its volumes as they are. */
 export class OwnContainer {
@@ -53,6 +54,21 @@ export class OwnContainer {
       const hint = `Ask for the right to create pods/exec in the namespace ${api.namespace}`;
       throw new HostError(this.pod, 'refused', `you may not run commands in the pod ${this.pod}`, hint);
     }
+  }
+
+  /** Keeps the end of each output, where a program says why it has failed. */
+  async runProgram(words: readonly string[], timeoutMs: number): Promise<HostResult> {
+    const child = this.exec(words);
+    const output = { stdout: '', stderr: '' };
+    for (const name of ['stdout', 'stderr'] as const)
+      child[name].on('data', (chunk: Buffer) => (output[name] = (output[name] + chunk.toString()).slice(-KEPT_CHARS)));
+    child.stdin.on('error', () => undefined).end();
+    const timer = setTimeout(() => child.kill('SIGKILL'), timeoutMs);
+    const code = await new Promise<number | null>((resolve) =>
+      child.once('close', resolve).once('error', () => resolve(null)),
+    );
+    clearTimeout(timer);
+    return { code: code ?? 1, ...output };
   }
 
   async hasNetcat(): Promise<boolean> {

@@ -113,6 +113,10 @@ export class PodHost implements Host, Container, Orchestrator {
     return (await own.canRead()) ? tryConnection(own, address, timeoutMs) : null;
   }
 
+  async runProgram(words: readonly string[], timeoutMs: number): Promise<HostResult> {
+    return (await this.openOwn()).runProgram(words, timeoutMs);
+  }
+
   async close(): Promise<void> {
     this.closeOwn();
     await this.network.close();

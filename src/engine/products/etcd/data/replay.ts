@@ -1,6 +1,6 @@
-import type { ReplayJob, ReplayRules } from '../../../disk/replay.ts';
+import { REPLAYED_ON_HOST, type ReplayJob, type ReplayRules } from '../../../disk/replay.ts';
 import { RefusedError } from '../../../errors.ts';
-import { finding } from '../../../model/finding.ts';
+import { type Finding, finding } from '../../../model/finding.ts';
 import { counted } from '../../../model/measure-words.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
 import { majorMinor } from '../../../model/version.ts';
@@ -10,7 +10,7 @@ import { findEtcd } from '../server.ts';
 import { compareWithLog } from './log-proof.ts';
 import { readRenewTime } from './objects.ts';
 import { decodeRequests } from './requests.ts';
-import { applyInScratch } from './scratch-server.ts';
+import { applyInScratch, type ScratchProgram } from './scratch-server.ts';
 import { openRemoteTail, openTail } from './tail.ts';
 
 /** A new cluster has this version until its members have agreed on theirs. */
@@ -36,11 +36,12 @@ export const replayRules: ReplayRules = {
         `the cluster was recovered by force at entry ${forcedAt}, and the log does not show whether its revision was raised then`,
         `Use a later snapshot, or stop before it with --until ${forcedAt - 1}. If the revision was not raised, add --override forced-recovery`,
       );
-    await findServer(version, job.binary);
+    const server = await findServer(version, job);
     const lost = `${counted(v2Writes, 'write')} to the v2 store cannot be replayed, because a snapshot holds only v3 data`;
     const unknown = `entry ${unknownAt} cannot be decoded, so it may be an upgrade or a forced recovery, which a replay gets wrong`;
     const fix = `Use a later snapshot, or stop before it with --until ${(unknownAt ?? 0) - 1}`;
     return [
+      ...describePlace(server),
       ...(v2Writes === 0 ? [] : [finding('v2-writes-lost', 'warn', lost)]),
       ...(unknownAt === null ? [] : [finding('undecodable-entry', 'warn', unknown, { fix })]),
     ];
@@ -57,7 +58,7 @@ export const replayRules: ReplayRules = {
       if (isV2(data, 0, data.length) || readMemberWrite(data, 0, data.length) !== null) return false;
       return !skipsCompactions || decodeEtcdEntry(entry).op !== 'compaction';
     };
-    return applyInScratch(job, await findServer(version, job.binary), isApplied);
+    return applyInScratch(job, await findServer(version, job), isApplied);
   },
 };
 
@@ -110,13 +111,28 @@ function surveyLog({ base, log }: Pick<ReplayJob, 'base' | 'log'>) {
 }
 
 /** @throws {RefusedError} `no-server`. */
-async function findServer(version: string, binary: string | undefined) {
+async function findServer(
+  version: string,
+  { binary, findRemote }: Pick<ReplayJob, 'binary' | 'findRemote'>,
+): Promise<ScratchProgram> {
+  const fits = (own: string): boolean => version === FIRST_VERSION || majorMinor(own) === version;
   const found = await findEtcd(binary);
-  if (found !== null && (version === FIRST_VERSION || majorMinor(found.version) === version)) return found;
+  if (found !== null && fits(found.version)) return found;
+  const remote = (binary === undefined ? await findRemote?.(fits) : undefined) ?? { reasons: [] };
+  if ('host' in remote) return remote;
+  const here = found === null ? `${binary ?? 'etcd'} was not found` : `${found.binary} is ${found.version}`;
   throw new RefusedError(
     'no-server',
-    `the log has to be applied by etcd ${version}, and ` +
-      (found === null ? `${binary ?? 'etcd'} was not found` : `${found.binary} is ${found.version}`),
+    `the log has to be applied by etcd ${version}, and ${[here, ...remote.reasons].join('; ')}`,
     `Name an etcd ${version} with --binary or ETCD_BINARY`,
   );
+}
+
+function describePlace(server: ScratchProgram): Finding[] {
+  if (!('host' in server)) return [];
+  const where = server.isContained
+    ? 'in the container of its server, whose memory limit it shares'
+    : 'without a network';
+  const message = `this machine has no etcd that fits, so the etcd ${server.version} of ${server.host} applies the log, on a temporary copy and ${where}`;
+  return [finding(REPLAYED_ON_HOST, 'info', message)];
 }

@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import path from 'node:path';
-import type { ReplayJob } from '../../../disk/replay.ts';
+import type { RemoteProgram, ReplayJob } from '../../../disk/replay.ts';
 import { CheckFailedError } from '../../../errors.ts';
 import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 import { editBolt } from '../../../formats/bbolt/write/edit.ts';
@@ -40,9 +40,14 @@ const END_MARK: MemberToWrite = { id: '3', name: 'end', peerUrls: ['http://127.0
 
 /** etcd loads its whole log into memory, so a long one is applied in rounds of this size. */
 const ROUND_BYTES = 512 << 20;
+/** On a host, that memory is taken from a server that may still serve. */
+const REMOTE_ROUND_BYTES = 64 << 20;
 const ENTRY_OVERHEAD_BYTES = 128;
 const SLOWEST_ENTRY_MS = 5;
+const SETTINGS_FILE = 'settings.json';
 const NOTHING = new Uint8Array();
+
+export type ScratchProgram = FoundProgram | (RemoteProgram & { readonly version: string });
 
 /**
  * Lets etcd apply the log to a copy of the snapshot, and returns the path of its database. An entry that is not applied
@@ -50,7 +55,7 @@ const NOTHING = new Uint8Array();
  */
 export async function applyInScratch(
   { base, log, scratch }: ReplayJob,
-  server: FoundProgram,
+  server: ScratchProgram,
   isApplied: (entry: ReplicatedEntry) => boolean,
 ): Promise<string> {
   const image = path.join(scratch, 'replayed.db');
@@ -63,8 +68,10 @@ export async function applyInScratch(
   // Entry 1 of a new cluster only adds its first member.
   let last: LogPosition = { term: base?.report.term ?? 1, index: base?.report.index ?? 1 };
   const entries = log.entries()[Symbol.iterator]();
+  const isRemote = 'host' in server;
+  const roundBytes = isRemote ? REMOTE_ROUND_BYTES : ROUND_BYTES;
   function* nextRound(): Generator<Buffer> {
-    for (let bytes = 0; bytes < ROUND_BYTES && last.index < log.last.index;) {
+    for (let bytes = 0; bytes < roundBytes && last.index < log.last.index;) {
       const next = entries.next();
       if (next.done === true) throw new CheckFailedError(`the log ended at entry ${last.index}`, 'Run this again');
       const { index, term, data } = next.value;
@@ -75,27 +82,26 @@ export async function applyInScratch(
     }
     const context = memberJson(END_MARK);
     yield encodeConfChangeEntry({ ...last, index: last.index + 1 }, { type: 'add-voter', id: END_MARK.id, context });
+    if (isRemote)
+      yield encodeConfChangeEntry({ ...last, index: last.index + 2 }, { type: 'remove', id: SELF.id, context: null });
   }
   const hasConfState = (parseVersion(server.version)?.[1] ?? 0) >= FIRST_MINOR_WITH_CONF_STATE;
   const dataDir = path.join(scratch, 'server');
-  const { launch } = await isolate(scratch);
+  const run = isRemote ? runOnHost(server) : await runHere(server, scratch);
   try {
     while (last.index < log.last.index) {
       const from = last;
-      const db = writeMember(dataDir, image, { from, hasConfState, entries: nextRound(), end: () => last });
-      const isDone = (): boolean => readDb(db).members.some(({ id }) => id === END_MARK.id);
-      const started = await startEtcd({
-        binary: server.binary,
-        dataDir,
-        name: 'replay',
-        extra: ['--quota-backend-bytes=-1'],
-        // The file changes while it is read.
-        isReady: () => orElse(isDone, false),
-        readyMs: startTimeoutMs(dataDir) + SLOWEST_ENTRY_MS * (last.index - from.index),
-        launch,
+      const db = writeMember(dataDir, image, {
+        from,
+        hasConfState,
+        entries: nextRound(),
+        end: () => ({ ...last, index: last.index + (isRemote ? 2 : 1) }),
       });
-      await started.kill();
-      if (!isDone()) throw new CheckFailedError('etcd did not store the replayed entries', 'Run this again');
+      const isDone = (): boolean => readDb(db).members.some(({ id }) => id === END_MARK.id);
+      const timeoutMs = startTimeoutMs(dataDir) + SLOWEST_ENTRY_MS * (last.index - from.index);
+      const words = await run({ dataDir, db, timeoutMs, isDone });
+      if (!orElse(isDone, false))
+        throw new CheckFailedError(`etcd did not store the replayed entries${words && `: ${words}`}`, 'Run this again');
       fs.renameSync(db, image);
       fs.rmSync(dataDir, { recursive: true });
     }
@@ -105,16 +111,69 @@ export async function applyInScratch(
   const members = base === null ? [] : readDb(base.file).members;
   editBolt(image, [
     { bucket: 'members', kind: 'replace', items: members.map((member) => [member.id, memberJson(member)]) },
+    { bucket: 'members_removed', kind: 'replace', items: [] },
     { bucket: 'meta', kind: 'set', items: [['consistent_index', boltCounter(last.index)]] },
   ]);
   return image;
+}
+
+/** Lets etcd work on a data directory until its db shows the end mark. Returns what it said last, if that is known. */
+type RunRound = (round: { dataDir: string; db: string; timeoutMs: number; isDone: () => boolean }) => Promise<string>;
+
+async function runHere({ binary }: FoundProgram, scratch: string): Promise<RunRound> {
+  const { launch } = await isolate(scratch);
+  return async ({ dataDir, timeoutMs, isDone }) => {
+    const started = await startEtcd({
+      binary,
+      dataDir,
+      name: 'replay',
+      extra: ['--quota-backend-bytes=-1'],
+      // The file changes while it is read.
+      isReady: () => orElse(isDone, false),
+      readyMs: timeoutMs,
+      launch,
+    });
+    await started.kill();
+    return '';
+  };
+}
+
+/**
+ * The db cannot be watched from here, and an image may have nothing with which to end a process. So the last entry
+ * removes the server from its cluster, which makes it close its db and exit. With a file of settings, etcd ignores the
+ * variables of the container, which name the real data and the real cluster.
+ */
+function runOnHost(program: RemoteProgram): RunRound {
+  return ({ dataDir, db, timeoutMs }) =>
+    program.run({
+      directory: dataDir,
+      result: db,
+      timeoutMs,
+      prepare(place) {
+        // The loopback interface of a new namespace is down.
+        const [client, peer] = [1, 2].map((n) =>
+          program.isContained ? 'http://127.0.0.1:0' : `unix://localhost:${n}`,
+        );
+        const settings = {
+          name: SELF.name,
+          'data-dir': place,
+          'listen-client-urls': client,
+          'advertise-client-urls': client,
+          'listen-peer-urls': peer,
+          'quota-backend-bytes': -1,
+          'enable-grpc-gateway': false,
+        };
+        fs.writeFileSync(path.join(dataDir, SETTINGS_FILE), JSON.stringify(settings));
+        return ['--config-file', `${place}/${SETTINGS_FILE}`];
+      },
+    });
 }
 
 interface Round {
   readonly from: LogPosition;
   readonly hasConfState: boolean;
   readonly entries: Iterable<Buffer>;
-  /** The last entry before the end mark. It is known once `entries` has been read. */
+  /** The last of `entries`. It is known once they have been read. */
   readonly end: () => LogPosition;
 }
 
@@ -137,7 +196,7 @@ function writeMember(dataDir: string, image: string, { from, hasConfState, entri
     snapshots: [{ position: from, confState: hasConfState ? confState : null }],
     entries,
     get hardState() {
-      return { term: end().term, vote: null, commit: end().index + 1 };
+      return { term: end().term, vote: null, commit: end().index };
     },
   });
   fs.renameSync(image, path.join(snap, 'db'));

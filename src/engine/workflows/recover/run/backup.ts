@@ -1,6 +1,7 @@
 import path from 'node:path';
+import type { FindRemoteProgram } from '../../../disk/replay.ts';
 import type { Donor } from '../../../disk/recovery-target.ts';
-import { CorruptDataError, RefusedError } from '../../../errors.ts';
+import { RefusedError } from '../../../errors.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { asSentence, showList, showTime } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
@@ -17,7 +18,10 @@ import type { RestoreFacts } from '../../../cluster/situation/facts.ts';
 import type { HostsPick } from './ranking.ts';
 import { describeAmount } from '../../../cluster/situation/judge.ts';
 import { withNames } from '../../../sites/paths/remote-files.ts';
+import { isRewind } from './target.ts';
 import type { RunOptions } from './options.ts';
+
+const DAMAGED = 'repository-damaged';
 
 /** What `--snapshot` or `--repo` names. */
 export interface RunBackup {
@@ -26,7 +30,7 @@ export interface RunBackup {
 }
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
-  const { snapshot: file, repo, identity, timeline, overrides = [] } = options;
+  const { snapshot: file, repo, identity, timeline, beforeMs, until, overrides = [] } = options;
   refuseRepositoryWithLog(file);
   if (file !== undefined) {
     const names = new Map(options.snapshotPlace === undefined ? [] : [[file, options.snapshotPlace]]);
@@ -35,18 +39,8 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
   if (repo === undefined) return { snapshot: null };
   const { openRepository } = await import('../../repository/open.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');
-  const fetched = await fetchBackup(await openRepository(repo), { identity, timeline, ...readOptions(options) }).catch(
-    (error: unknown) => {
-      if (!(error instanceof CorruptDataError)) throw error;
-      // The hint names flags that this command does not have.
-      throw new CorruptDataError(
-        error.file,
-        error.byteOffset,
-        error.problem,
-        `Use snapshot restore --repo instead. ${error.hint}`,
-      );
-    },
-  );
+  const wanted = { identity, timeline, beforeMs, until, ...readOptions(options) };
+  const fetched = await fetchBackup(await openRepository(repo), wanted);
   return { snapshot: requireChecksum(fetched.snapshot.report, overrides), fetched };
 }
 
@@ -68,14 +62,44 @@ function readOptions({ keys, progress }: RunOptions) {
 /** `refusal` is set if going on without the replay would give up writes, and `risk` if that is not known. */
 type ReplayChoice = { replay?: Replay; refusal?: RefusedError; risk?: string };
 
+/** The logs of the hosts are left out, because nothing that they add lies before a point that the repository holds. */
+async function planRewind(
+  fetched: FetchedBackup,
+  { beforeMs, until, binary, overrides }: RunOptions,
+  findRemote: FindRemoteProgram,
+): Promise<ReplayChoice> {
+  try {
+    return {
+      replay: await planReplay({ ...fetched, members: [] }, { beforeMs, until, binary, findRemote, overrides }),
+    };
+  } catch (error) {
+    if (error instanceof RefusedError) return { refusal: error };
+    throw error;
+  }
+}
+
+/** @param rival See `planLongestReplay`. */
+export function chooseReplay(
+  backup: RunBackup & { readonly options: RunOptions },
+  pick: HostsPick,
+  rival: string | null,
+  findRemote: FindRemoteProgram,
+): Promise<ReplayChoice> {
+  const { fetched, options } = backup;
+  return fetched !== undefined && isRewind(options)
+    ? planRewind(fetched, options, findRemote)
+    : planLongestReplay(backup, pick, rival, findRemote);
+}
+
 /**
  * Plans to apply the logs of the repository and the disks to the snapshot, up to their first gap.
  * @param rival The host that is recovered unless the replay keeps more.
  */
-export async function chooseReplay(
+async function planLongestReplay(
   { snapshot, fetched, options }: RunBackup & { readonly options: RunOptions },
   { disks, outcome }: HostsPick,
   rival: string | null,
+  findRemote: FindRemoteProgram,
 ): Promise<ReplayChoice> {
   const after = snapshot?.index ?? 0;
   const members = findLogs(disks, after);
@@ -90,7 +114,7 @@ export async function chooseReplay(
     if (survey !== undefined && (reach.index === after || !endsAfter(reach, survey))) return {};
     isNeeded = true;
     const { binary, overrides } = options;
-    return { replay: await planReplay(sources, { until: reach.index, binary, overrides }) };
+    return { replay: await planReplay(sources, { until: reach.index, binary, findRemote, overrides }) };
   } catch (error) {
     const reason = `the log cannot be replayed on the snapshot: ${describeObstacle(error)}`;
     if (!isNeeded) return { risk: asSentence(reason, []) };
@@ -113,23 +137,30 @@ export function describeNeeds({ needs = [] }: SnapshotFileReport): string[] {
 
 /** Says what a restore keeps and loses. @param floor The highest index that the disks prove committed. */
 export function describeRestoreCourse(
-  backup: RunBackup & { readonly snapshot: SnapshotFileReport },
+  backup: RunBackup & { readonly snapshot: SnapshotFileReport; readonly options: RunOptions },
   replay: Replay | undefined,
   floor: number,
 ): Pick<RestoreFacts, 'effect' | 'loss' | 'risks'> {
   const { snapshot, fetched } = backup;
   const { dropped = null, inDoubt = null, entries = 0 } = replay?.report ?? {};
-  const { effect, verdict, line } =
-    replay === undefined || entries === 0 ? withoutReplay(backup) : withReplay(backup, replay, floor);
+  const end = replay === undefined || entries === 0 ? withoutReplay(backup) : withReplay(backup, replay, floor);
+  const isChosen = replay !== undefined && isRewind(backup.options);
+  const { effect, verdict, line } = isChosen ? { ...end, ...atPoint(replay, floor) } : end;
   const state = `This is the state as of ${describeStateAsOf(replay?.asOf ?? stateOfSnapshot(snapshot))}.`;
-  const gap = dropped === null ? [] : [`A gap in the log prevents the replay of ${describeRange(dropped)}.`];
-  const findings = [fetched, replay].flatMap((each) => each?.findings ?? []);
+  const gap =
+    dropped === null || isChosen ? [] : [`A gap in the log prevents the replay of ${describeRange(dropped)}.`];
+  // The loss names the entries that are missing, after the logs of the hosts have filled what they can.
+  const findings = [fetched, replay]
+    .flatMap((each) => each?.findings ?? [])
+    .filter(({ rule }) => rule !== 'entries-missing');
+  // The report keeps the loss, so it has to name the damage that may be its cause.
+  const causes = findings.filter(({ rule }) => rule === DAMAGED && verdict === 'certain' && !isChosen);
   const risks = [
     ...describeNeeds(replay?.base.snapshot ?? snapshot),
-    ...findings.map(describeFinding),
+    ...findings.filter((each) => !causes.includes(each)).map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
   ];
-  return { effect, loss: { verdict, lines: [line, state, ...gap] }, risks };
+  return { effect, loss: { verdict, lines: [line, state, ...gap, ...causes.map(describeFinding)] }, risks };
 }
 
 interface RestoreEnd {
@@ -162,6 +193,15 @@ function withReplay({ fetched }: RunBackup, { report }: Replay, floor: number): 
   };
 }
 
-function describeFinding({ file, message, fix }: Finding): string {
+function atPoint({ report: { to }, asOf }: Replay, floor: number): Omit<RestoreEnd, 'effect'> {
+  return {
+    verdict: asOf.missing !== null || floor > to ? 'certain' : 'possible',
+    line: `The rewind discards every write after entry ${to}.`,
+  };
+}
+
+function describeFinding({ rule, file, message, fix: given }: Finding): string {
+  // That advice is for a cluster that can still be backed up.
+  const fix = rule === DAMAGED ? null : given;
   return `${file === null ? asSentence(message, []) : `${file}: ${message}.`}${fix ? ` ${fix}.` : ''}`;
 }

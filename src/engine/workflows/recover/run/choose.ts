@@ -5,6 +5,7 @@ import { type Answering, decideWith } from '../../../cluster/inquire.ts';
 import { decideCourse } from '../../../cluster/situation/decide.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { provenCluster } from '../../../cluster/view.ts';
+import type { FindRemoteProgram } from '../../../disk/replay.ts';
 import { type InspectorError, RefusedError } from '../../../errors.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
@@ -13,6 +14,7 @@ import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { findCutOff, findSplitMajority } from '../../../operations/observe/links.ts';
 import { findOutsideJoins } from '../../../operations/observe/outside-joins.ts';
 import { costlyProbes } from '../../../operations/observe/probes.ts';
+import { programsOn } from '../../../operations/rehearse/replay-on-host.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { forecastServer, orObstacle } from '../../../operations/rejoin/forecast.ts';
 import { findBlocks } from '../../../operations/rejoin/lift-blocks.ts';
@@ -97,6 +99,7 @@ function listAtJoin(
 class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   private readonly replays = new Map<string | null, Replay | undefined>();
   private readonly servers: readonly HostServer[];
+  private readonly findRemote: FindRemoteProgram;
   /** The peer addresses of the old voters that did not answer. */
   private readonly silent: string[] = [];
   private readonly joinChecks = new Map<string, () => Promise<Partial<Forecast>>>();
@@ -112,6 +115,11 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
       costlyProbes(options.access, disksOf(runCase, options)),
     );
     this.servers = survey.hosts.map(({ server }) => server);
+    // The leader is spared the work.
+    const leaderLast = survey.hosts.toSorted(
+      (a, b) => Number(a.state?.isLeader ?? false) - Number(b.state?.isLeader ?? false),
+    );
+    this.findRemote = programsOn(leaderLast.map(({ server }) => server));
   }
 
   /** A lost machine keeps both questions waiting, so they are asked together. */
@@ -143,7 +151,8 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     if (snapshot === null) throw new Error('a restore was considered without a backup');
     const pick = this.pick(hosts);
     // An installer restores the snapshot as it is.
-    const choice = ownerIn(this.sources) === undefined ? await chooseReplay(this.sources, pick, rival) : {};
+    const choice =
+      ownerIn(this.sources) === undefined ? await chooseReplay(this.sources, pick, rival, this.findRemote) : {};
     const { replay, refusal = null, risk = null } = choice;
     this.replays.set(rival, replay);
     const described = describeRestoreCourse({ ...this.sources, snapshot }, replay, pick.outcome.ranking.floor.index);

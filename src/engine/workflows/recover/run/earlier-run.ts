@@ -137,10 +137,8 @@ export function identifySnapshot({ path, term, index, confState, state }: Snapsh
 
 /** @throws {UsageError} If the unfinished run was decided without this snapshot, and so would ignore it. */
 export function refuseOtherSnapshot(journal: RunJournal, snapshot: SnapshotFileReport | null, repo?: string): void {
-  const { rebuild, lines, caseDir } = journal;
+  const { rebuild, binding: confirmed, caseDir } = journal;
   if (rebuild === null || snapshot === null) return;
-  const decidedAt = lines.findLastIndex(({ event }) => event === 'rebuild');
-  const confirmed = journal.all('confirmed', lines.slice(0, decidedAt)).at(-1);
   // A repository may have received a snapshot of the rebuilt cluster since.
   if (repo !== undefined && confirmed?.repo === repo) return;
   const isRestore = 'restored' in rebuild.from;

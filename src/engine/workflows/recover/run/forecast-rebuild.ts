@@ -15,7 +15,7 @@ import { type Course, hostsWith } from './course.ts';
 import { dataOf, partialCopyFor } from './disks.ts';
 import type { RunOptions } from './options.ts';
 import { type HostsPick, planRecovery } from './ranking.ts';
-import { describeAlarms, describeRestoreEffects, restoreFor } from './rebuild.ts';
+import { describeAlarms, describeRestoreEffects, NO_PROGRAM_HERE, restoreFor } from './rebuild.ts';
 import { chooseRehearsalPlace } from './rehearsal.ts';
 import type { RunCase } from './run-case.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -173,6 +173,7 @@ async function forecastRestore(host: SurveyedHost, course: Course, { runCase, op
   };
   const [{ rehearsal }, driver] = [options, host.server.product.server];
   if (rehearsal === undefined || driver === null) return mergeForecasts([forecast]);
+  if (course.replay?.isAppliedOnHost === true) return mergeForecasts([forecast, skipped(NO_PROGRAM_HERE)]);
   const member = { id: report.member.id, name: null, clusterId: null, generation: null };
   // A driver looks for its program first, and fails only afterwards on the data, which does not exist yet.
   const prepared = await driver

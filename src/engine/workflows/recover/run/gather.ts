@@ -5,6 +5,7 @@ import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from '../../../c
 import { listGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
+import { describePoint, targetOf } from './target.ts';
 import type { RunCase } from './run-case.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
 
@@ -36,12 +37,13 @@ export function gatherFacts(sources: Sources): CourseFacts {
   };
 }
 
-function describeBackup({ snapshot, fetched }: RunBackup): BackupFacts | null {
+function describeBackup({ snapshot, fetched, options }: Sources): BackupFacts | null {
   if (snapshot === null) return null;
   const name = SNAPSHOT_FORMATS.get(snapshot.format)?.product ?? null;
   return {
     snapshot,
     flag: fetched === undefined ? '--snapshot' : '--repo',
+    point: describePoint(targetOf(options)) ?? undefined,
     shippedTo: fetched?.shipped.commitFloor ?? 0,
     ageMs: snapshot.takenAt === null ? undefined : Date.now() - Date.parse(snapshot.takenAt),
     product: name === null ? null : { name, title: productNamed(name).title },

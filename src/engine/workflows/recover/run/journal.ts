@@ -2,7 +2,7 @@ import path from 'node:path';
 import type { Rebuild, RejoinStage } from '../../../cluster/situation/facts.ts';
 import type { HostNames } from '../../../sites/named-hosts.ts';
 import { isRecord } from '../../../model/is-record.ts';
-import type { RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
+import type { RestoreTarget, RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
 import { StepRecorder } from '../../../operations/steps/recorder.ts';
 import { unwritableError } from '../../../operations/steps/unwritable.ts';
 import type { ServerHints } from '../../../sites/servers/find-server.ts';
@@ -32,6 +32,7 @@ export type JournalEntry =
       readonly snapshot?: { readonly path: string; readonly digest: string } | null;
       /** What was given to `--repo`. */
       readonly repo?: string | undefined;
+      readonly target?: RestoreTarget | undefined;
       /** The change ids of earlier rebuilds and rejoins that their hosts do not show, and that no longer count. */
       readonly dropped?: readonly string[];
       /** What an earlier run, which this one does not continue, may have lost. */
@@ -210,6 +211,13 @@ export class RunJournal {
       deciding: this.all('confirmed', lines.slice(0, at)).at(-1)?.preview,
       later: this.all('confirmed', lines.slice(at)).map(({ preview }) => preview),
     };
+  }
+
+  /** The command that has chosen the data of the open incident: the one that led to its rebuild, or else the last one. */
+  get binding(): Line<'confirmed'> | undefined {
+    const lines = this.isOpen ? this.lines : [];
+    const at = lines.findLastIndex(({ event }) => event === 'rebuild');
+    return this.all('confirmed', at === -1 ? lines : lines.slice(0, at)).at(-1);
   }
 
   /** Every change to a host in the last incident, in the order in which they were begun. */

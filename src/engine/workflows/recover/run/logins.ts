@@ -30,12 +30,14 @@ export async function checkAgainstBackup(
   const unpacked = replay?.base.file ?? fetched?.snapshot.file;
   using opened = unpacked === undefined ? await openSnapshot(options.snapshot ?? '', snapshot) : null;
   const file = unpacked ?? opened?.path ?? '';
+  // A preview puts no files on a host.
+  const isDeferred = options.isPreview === true && replay?.isAppliedOnHost === true;
   return await check(server, options, {
     backup: {
       file,
       resetsPassword,
       entries: () => replay?.log.entries() ?? [],
-      withResult: (work) => replay?.withResult((result) => work(result.file)) ?? work(file),
+      withResult: isDeferred ? null : (work) => replay?.withResult((result) => work(result.file)) ?? work(file),
       async readRecords(put) {
         await verifyOne(file, { depth: 'restore', records: { put, delete: () => undefined } });
       },

@@ -27,6 +27,9 @@ export interface RunOptions {
   readonly repo?: string | undefined;
   readonly identity?: string | undefined;
   readonly timeline?: number | undefined;
+  /** The point in the repository that the cluster goes back to, whatever the hosts hold. */
+  readonly beforeMs?: number | undefined;
+  readonly until?: number | undefined;
   /** The server program that replays a log. */
   readonly binary?: string | undefined;
   /** The host whose cluster is kept when the hosts disagree. */

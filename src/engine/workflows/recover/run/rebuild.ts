@@ -52,6 +52,7 @@ import { makeClusterOfOne } from './sequence.ts';
 import type { Steps } from './steps.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
 
+export const NO_PROGRAM_HERE = 'this machine has no server program of that version';
 const VERIFY_MS = 60_000;
 /** For this long, an answer of the old voters is as good as a new one, which can take as long to get. */
 const FRESH_MS = 2000;
@@ -366,6 +367,7 @@ async function buildRestored(
 async function rehearseRestore({ options, runCase }: Steps, { replay }: Course, { server }: SurveyedHost) {
   const { rehearsal, snapshot: file = '', overrides, progress, keys } = options;
   if (rehearsal === undefined) return { skipped: 'it was turned off' };
+  if (replay?.isAppliedOnHost === true) return { skipped: NO_PROGRAM_HERE };
   const hint = 'No server was stopped, and no data was changed. To restore without a rehearsal, add --skip-rehearsal';
   const request = { ...rehearsal, file, scratch: runCase.directory, overrides, progress, ...(keys && { keys }) };
   const openReplay = replay && (() => Promise.resolve(replay));

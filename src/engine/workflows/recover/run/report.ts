@@ -17,6 +17,7 @@ import { RunJournal } from './journal.ts';
 import { describeMissingPods, listMissingPods, servesThroughMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { describeEarlierPods, describeReturningVoters } from './returning-voters.ts';
+import { isRewind } from './target.ts';
 import { describeStoredValues } from './stored-values.ts';
 import type { Survey } from './survey.ts';
 import { describeSilence } from './unseen-hosts.ts';
@@ -47,6 +48,7 @@ export function previewCourse(
     fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
     source: course.source,
+    ...describeRewind(course, journal, options),
     loss: { verdict: course.loss.verdict, lines: [...course.loss.lines, ...describePlaces(givenUp)] },
     givenUp,
     ...(course.salvage && { salvage: course.salvage }),
@@ -69,6 +71,13 @@ export function previewCourse(
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
   };
+}
+
+/** A run that is continued has the state that was confirmed. */
+function describeRewind({ replay }: Course, journal: RunJournal, options: RunOptions): Pick<RunReport, 'rewind'> {
+  const planned = isRewind(options) ? replay?.asOf : undefined;
+  const rewind = planned ?? (journal.rebuild === null ? undefined : journal.binding?.preview.rewind);
+  return rewind === undefined ? {} : { rewind };
 }
 
 /** The advice about the hosts that cannot be reached, and about old voters without a host. */

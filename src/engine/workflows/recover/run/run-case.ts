@@ -100,7 +100,11 @@ export function hostFlagsOfRun(journal: RunJournal, targets?: readonly string[])
 /** The command that previews the rest of an unfinished run, or finishes its undo. */
 export function continueRunCommand(journal: RunJournal): Command {
   if (journal.isUndoing) return undoRunCommand(journal.caseDir);
-  return command('recover run', [], { ...hostFlagsOfRun(journal), case: journal.caseDir });
+  const { repo, target, replace = [] } = journal.binding ?? {};
+  // Once a host has the restored data, the run needs the repository no more.
+  const isNeeded = target !== undefined && journal.sinceRebuild('rebuilt').length === 0;
+  const rewind = isNeeded ? { repo, ...target, replace: replace.length === 0 ? [] : [replace.join(',')] } : {};
+  return command('recover run', [], { ...hostFlagsOfRun(journal), ...rewind, case: journal.caseDir });
 }
 
 /** The cases in the working directory that hold a run, the newest first. */

@@ -8,6 +8,7 @@ import { placesBeside } from '../../../sites/record-places.ts';
 import { Change } from '../../../operations/change/change.ts';
 import { NO_RECORDS, readRecords } from '../../../operations/change/records.ts';
 import type { RunReport } from '../../../model/run-report.ts';
+import type { Replay } from '../../../operations/replay/plan.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
 import { describeReturnedVoters } from './block-voters.ts';
@@ -33,9 +34,11 @@ import { incidentReport, keepReport, previewCourse } from './report.ts';
 import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { findUnrecordedRebuild, followRecord } from './follow-record.ts';
 import { claimCluster, describeOtherChanges } from './other-changes.ts';
+import { describeLeftRewind, judgeRepetition, refuseOtherTarget } from './rewind.ts';
 import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
 import { onReachable, type Survey, type SurveyedHost, surveyHosts } from './survey.ts';
+import { targetOf } from './target.ts';
 
 export type { RunOptions };
 
@@ -52,6 +55,8 @@ export interface PreparedRun {
   readonly hasWork: boolean;
   /** The id that the cluster has now. It confirms the run as well as the id from before a rebuild does. */
   readonly presentId: string | null;
+  /** The log that a restore applies. */
+  readonly replay: Replay | undefined;
   /** Whether it goes on with a rebuild that an earlier run has begun in this case, and so gives up nothing new. */
   readonly continuesRebuild: boolean;
   /**
@@ -120,7 +125,8 @@ class Run {
       conflict: first.course.conflict,
       obstacles: first.forecast.obstacles,
       hasWork,
-      presentId: first.course.clusterId,
+      presentId: first.preview.rewind === undefined || begun !== null ? first.course.clusterId : null,
+      replay: first.course.replay,
       continuesRebuild: isRebuild && begun !== null && begun.stage !== 'verified',
       release: () => this.release(),
       soFar: () =>
@@ -180,8 +186,11 @@ class Run {
     this.earlierLoss ??= await findUnrecordedRebuild(decided, journal, this.records);
     const notices = [...others, ...this.notices, ...describeOldRun(journal, new Date())];
     const course = { ...decided, risks: [...notices, ...decided.risks, ...forecast.warnings] };
-    const preview = { ...previewCourse({ course, forecast }, survey, journal, options), startedAt: this.startedAt };
-    return { ...chosen, survey, course, preview: withEarlierLoss(preview, this.earlierLoss) };
+    const drafted = { ...previewCourse({ course, forecast }, survey, journal, options), startedAt: this.startedAt };
+    const { confirm, discarded } = judgeRepetition(drafted, journal, this.records);
+    const extend = <T extends StatedLoss>(loss: T): T => ({ ...loss, lines: [...loss.lines, ...discarded] });
+    const preview = withEarlierLoss({ ...drafted, confirm, loss: extend(drafted.loss) }, this.earlierLoss);
+    return { ...chosen, survey, course: { ...course, loss: extend(course.loss) }, preview };
   }
 
   /** Another operator may have begun, continued or finished the run. */
@@ -220,6 +229,12 @@ class Run {
     await dropUnappliedRebuilds(this.runCase, survey);
     await dropOutdatedRejoins(this.runCase, survey);
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
+    const leftRewind = describeLeftRewind(this.runCase.journal, options);
+    if (leftRewind !== null) {
+      this.notices.add(leftRewind);
+      this.runCase.abandon();
+    }
+    refuseOtherTarget(this.runCase.journal, options);
     refuseOtherSnapshot(this.runCase.journal, backup.snapshot, options.repo);
     const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
     const { journal } = this.runCase;
@@ -294,6 +309,7 @@ class Run {
       replace: options.replace ?? [],
       snapshot: this.backup.snapshot && identifySnapshot(this.backup.snapshot),
       repo: options.repo,
+      target: targetOf(options),
       dropped: [...runCase.dropped],
       earlierLoss: this.earlierLoss ?? undefined,
       running: names(survey.hosts.filter(({ isRunning }) => isRunning)),

@@ -2,6 +2,7 @@
 // undo the run. That record is written before each change, and so is the one that counts.
 import fs from 'node:fs';
 import path from 'node:path';
+import { z } from 'zod';
 import { DriftError, UsageError } from '../../../errors.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import type { Intent } from '../../../operations/change/change.ts';
@@ -17,6 +18,7 @@ import { findRunCases, RunCase, unusedCase } from './run-case.ts';
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
 const HOST_FIELDS = ['host', 'source', 'running', 'replace'];
 const ID = /^[A-Za-z0-9-]{1,100}$/;
+const TARGET = z.object({ before: z.iso.datetime(), until: z.int(), timeline: z.int() }).partial().optional();
 
 /** The last run that is recorded beside the servers. */
 export interface RecordedRun {
@@ -108,6 +110,7 @@ function isSoundLine(line: unknown): line is JournalLine {
       isLoss(loss)
     );
   if (event !== 'confirmed') return true;
+  if (!TARGET.safeParse(line['target']).success) return false;
   if (
     !isId(runId) ||
     !isRecord(hints) ||

@@ -1,0 +1,3 @@
+import { describeRewind } from './rewind-product.ts';
+
+describeRewind('etcd');
