@@ -31,6 +31,13 @@ describe('a backup repository', () => {
     assert.deepEqual([countKeys('--timeline', '1'), countKeys()], [300, 102]);
   });
 
+  it('of format 3 has the keys of its joined and of its recent segments', () => {
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-3.tar.gz')], { cwd });
+    const repo = ['--repo', 'repo', '--identity', 'test-key.txt'];
+    assert.equal(runCli(['snapshot', 'verify', ...repo], { cwd }).code, 0);
+    assert.equal(runJson<any>(['inspect', 'keys', ...repo], { cwd }).envelope.data.keys.length, 265);
+  });
+
   const WRITTEN_BY_FORMAT_1 = {
     pruned: { ranges: ['1: 7-10'], rules: [] },
     'clock-ahead': { ranges: ['1: 11-14', '1: 10-10'], rules: ['time-in-future'] },

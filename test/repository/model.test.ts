@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { FIRST_SEEDS, PLANTED_FAULTS } from './model/planted.ts';
+import { FIRST_SEEDS, PLANTED_FAULTS, PLANTED_NEGLECT } from './model/planted.ts';
 import { runSimulated } from './model/run-simulated.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
@@ -26,6 +26,25 @@ describe('a backup repository, in random sequences on a simulated cluster', func
     it(`notices when ${fault}`, async () => {
       const first = FIRST_SEEDS[fault] ?? 1;
       const { failures } = await runSimulated(first, first + 600, edits);
+      console.log(`      ${failures[0]?.slice(0, 150)}`);
+      assert.equal(failures.length, 1);
+    });
+});
+
+describe('a backup repository, over simulated months with damage and lost objects', function () {
+  this.timeout(600_000);
+
+  it('restores up to the stated point whenever it is called protected, and is soon protected again', async () => {
+    const { failures, counts } = await runSimulated(1, 6, [], 'months');
+    console.log(`      ${JSON.stringify(counts)}`);
+    assert.deepEqual(failures, []);
+    for (const name of ['damaged objects', 'lost objects', 'returns to protection'])
+      assert.ok(counts[name]! > 30, name);
+  });
+
+  for (const [fault, edits] of Object.entries(PLANTED_NEGLECT))
+    it(`notices when ${fault}`, async () => {
+      const { failures } = await runSimulated(1, 6, edits, 'months');
       console.log(`      ${failures[0]?.slice(0, 150)}`);
       assert.equal(failures.length, 1);
     });

@@ -28,10 +28,15 @@ describe('live: a backup in operation', function () {
     for (const cleanUp of cleanups.splice(0).toReversed()) await cleanUp();
   });
 
-  async function start(context: Mocha.Context, product: HashicorpProduct, size = 1): Promise<HashicorpServers> {
+  async function start(
+    context: Mocha.Context,
+    product: HashicorpProduct,
+    size = 1,
+    hasAcls = product === 'nomad',
+  ): Promise<HashicorpServers> {
     const found = hashicorpBinary(product);
     if ('missing' in found) skipWithout(context, found.missing);
-    const token = product === 'nomad' ? crypto.randomUUID() : null;
+    const token = hasAcls ? crypto.randomUUID() : null;
     const servers = await HashicorpServers.start(product, (found as { binary: string }).binary, token, 0, 'plain', {
       size,
       isQuick: true,
@@ -117,6 +122,30 @@ describe('live: a backup in operation', function () {
       await untilSaid(shipper, /"problem"/);
       assert.ok(1000 * (await readMetric('complete_timestamp_seconds')) <= lostAtMs);
     });
+
+  it('keeps up beside a follower of Consul without operator:read, and names that right', async function () {
+    const consul = await start(this, 'consul', 3, true);
+    const leads = async (n: number) => ((await consul.call(n, '/v1/agent/self')) as any).Stats.raft.state === 'Leader';
+    const own = (await leads(1)) ? 2 : 1;
+    const rules = 'acl = "write"\nagent_prefix "" { policy = "read" }';
+    const { ID } = await consul.call(0, '/v1/acl/policy', { Name: 'backup', Rules: rules });
+    fs.writeFileSync(at('token'), String((await consul.call(0, '/v1/acl/token', { Policies: [{ ID }] }))['SecretID']));
+    const shipper = followMember(consul, own);
+    await untilSaid(shipper, /no change to a key is missing.*operator = \\"read/);
+    await consul.call(0, '/v1/kv/app/a', 'x');
+    await untilComplete();
+    const listChecks = () => JSON.stringify(tool(['doctor', '--repo', at('repo')]).data.protection.checks);
+    await until('the warning', async () => listChecks().includes('may not read how far'));
+
+    await consul.call(0, `/v1/acl/policy/${String(ID)}`, { Name: 'backup', Rules: `${rules}\noperator = "read"` });
+    await until('a whole proof', async () => !listChecks().includes('may not read how far'), 90_000);
+    await consul.call(0, `/v1/acl/policy/${String(ID)}`, { Name: 'backup', Rules: rules });
+    await until('the warning', async () => listChecks().includes('may not read how far'), 90_000);
+    await Promise.all([0, 3 - own].map((n) => consul.server(n)!.kill()));
+    const lostAtMs = Date.now();
+    await untilSaid(shipper, /no single leader|no leader/);
+    assert.ok(1000 * (await readMetric('complete_timestamp_seconds')) <= lostAtMs);
+  });
 
   it('names the right that a token of Nomad lacks', async function () {
     const nomad = await start(this, 'nomad');

@@ -1,4 +1,5 @@
 import { type Counts, runSequence } from './judge.ts';
+import { runMonths } from './months.ts';
 import { SimulatedWorld } from './simulated.ts';
 
 export interface Campaign {
@@ -7,15 +8,25 @@ export interface Campaign {
   counts: Counts;
 }
 
-/** Runs the simulated sequences of a range of seeds, until this many have failed. */
-export async function runCampaign(first: number, last: number, maxFailures = 1): Promise<Campaign> {
+const KINDS = {
+  sequences: (seed: number, counts: Counts, log?: (line: string) => void) =>
+    runSequence(seed, new SimulatedWorld(seed), counts, log),
+  months: runMonths,
+};
+
+export type CampaignKind = keyof typeof KINDS;
+
+/** Runs the simulations of a range of seeds, until this many have failed. */
+export async function runCampaign(
+  first: number,
+  last: number,
+  maxFailures = 1,
+  kind: CampaignKind = 'sequences',
+): Promise<Campaign> {
   const campaign: Campaign = { sequences: 0, failures: [], counts: {} };
   for (let seed = first; seed <= last && campaign.failures.length < maxFailures; seed++, campaign.sequences++)
-    await runSequence(
-      seed,
-      new SimulatedWorld(seed),
-      campaign.counts,
-      first === last ? console.error : undefined,
-    ).catch((error: Error) => campaign.failures.push(error.message.split('\n')[0]!));
+    await KINDS[kind](seed, campaign.counts, first === last ? console.error : undefined).catch((error: Error) =>
+      campaign.failures.push(error.message.split('\n')[0]!),
+    );
   return campaign;
 }

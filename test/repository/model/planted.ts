@@ -78,6 +78,21 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
   ],
 };
 
+/** Ways in which a repository can be called protected wrongly, or stay unprotected. The months have to show each. */
+export const PLANTED_NEGLECT: Readonly<Record<string, readonly Edit[]>> = {
+  'segments are not read back': [
+    edit('shipping/read-back.ts', 'readStored(store, segment)', 'Promise.resolve()'),
+    edit('shipping/joiner.ts', 'await recordDamage(store, { damaged });', ''),
+  ],
+  'damage is not recorded': [edit('shipping/read-back.ts', 'await recordDamage(store, { damaged });', '')],
+  'the shipper takes no snapshot after damage': [
+    edit('shipping/shipper.ts', '!this.lookout.isRestorable(this.state.history)', 'false'),
+  ],
+  'listings pass all deleted segments': [
+    edit('list-log.ts', 'this.history, this.anchor, before', 'this.history, 0, before'),
+  ],
+};
+
 /** Few sequences show these faults, so the search for each begins at a seed that does. */
 export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'prune takes a log without a record for garbage': 1789,

@@ -201,7 +201,7 @@ export class SimulatedWorld implements World {
   }
 
   /** Lets each shipper run a round if one is due. Returns whether the one beside the cluster was refused. */
-  private async runShippers(afterMs = 1000): Promise<boolean> {
+  async runShippers(afterMs = 1000): Promise<boolean> {
     this.elapsedMs += afterMs;
     let isRefused = false;
     for (const shipper of this.shippers) {

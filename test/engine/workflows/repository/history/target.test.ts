@@ -27,6 +27,18 @@ describe('the choice of a restore from a described repository', () => {
     assert.equal(choose(holed), '300');
   });
 
+  it('reaches a time for which the shipper had no proof, with a warning, and never offers a later entry for it', () => {
+    const unproven = catalogOf([base], { logs, shipped: reportOn(base, 200, 10, { provenToMs: at(10) }) });
+    assert.equal(choose(unproven, { beforeMs: at(25) }), '100, warn time-imprecise');
+    assert.throws(() => chooseRestore(unproven, { beforeMs: at(35) }), /entry 200 \(2026-01-01 00:30:00/);
+  });
+
+  it('does without objects that are known to be damaged', () => {
+    const later = saved(160, 25);
+    const damaged = new Map([[later.object, 'does not have its recorded checksum']]);
+    assert.equal(choose(catalogOf([base, later], { logs, damaged })), '100 160, warn repository-damaged');
+  });
+
   it('tries a damaged snapshot last, and never falls back to an older state by itself', () => {
     assert.equal(choose(catalogOf([base], { logs, cut: [saved(160, 25)] })), '100 160, warn repository-damaged');
     assert.equal(choose(catalogOf([base], { logs, lost: [saved(300, 50)] })), '300, warn repository-damaged');
