@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
 import { z } from 'zod';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { readDamage, recordDamage } from '../../src/engine/workflows/repository/damage.ts';
+import { prune } from '../../src/engine/workflows/repository/prune.ts';
+import { nameByTime, writeJson } from '../../src/engine/workflows/repository/record.ts';
 import { readReplaceable, Versions, writeReplaceable } from '../../src/engine/workflows/repository/replaceable.ts';
 import { MemoryStore } from './model/memory-store.ts';
 
@@ -51,6 +54,31 @@ describe('an object that changes, in a stand-in for a bucket', () => {
       for (const n of [1, 2, 3]) await writeReplaceable(store, COUNT, { n });
       assert.deepEqual([await readReplaceable(store, COUNT), store.objects.size], [{ n: 3 }, objects]);
     });
+});
+
+describe('a prune in a stand-in for a protected bucket', () => {
+  it('hides no backup if it may not delete, and works with credentials that may', async () => {
+    const store = new MemoryStore('protected bucket');
+    for (const index of [1, 2]) {
+      const stem = `snapshots/${nameByTime(index * 1000)}`;
+      const cluster = { product: 'etcd', clusterId: null, members: [], addresses: [], index, term: 1, revision: 1 };
+      const stored = { format: 2, object: `${stem}.snap`, bytes: 0, sha256: crypto.hash('sha256', ''), recipients: [] };
+      await store.put(stored.object, []);
+      await writeJson(store, `${stem}.json`, {
+        ...stored,
+        ...cluster,
+        takenAt: new Date(index * 1000),
+        history: null,
+        timeline: 1,
+      });
+    }
+    const keepOne = () => prune(store, { keep: 1, keepWithinMs: undefined, act: true });
+    await assert.rejects(keepOne(), /is retained/);
+    assert.equal((await readCatalog(store)).backups.length, 2);
+    await store.asOwner(keepOne);
+    const { backups, findings, contents } = await readCatalog(store);
+    assert.deepEqual([backups.length, findings, contents.expired.snapshots], [1, [], []]);
+  });
 });
 
 describe('the record of damage', () => {

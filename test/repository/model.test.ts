@@ -35,11 +35,11 @@ describe('a backup repository, over simulated months with damage and lost object
   this.timeout(600_000);
 
   it('restores up to the stated point whenever it is called protected, and is soon protected again', async () => {
-    const { failures, counts } = await runSimulated(1, 6, [], 'months');
+    const { failures, counts } = await runSimulated(1, 3, [], 'months');
     console.log(`      ${JSON.stringify(counts)}`);
     assert.deepEqual(failures, []);
     for (const name of ['damaged objects', 'lost objects', 'returns to protection'])
-      assert.ok(counts[name]! > 30, name);
+      assert.ok(counts[name]! > 10, name);
   });
 
   for (const [fault, edits] of Object.entries(PLANTED_NEGLECT))

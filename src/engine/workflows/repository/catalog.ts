@@ -15,7 +15,6 @@ import {
   EXPIRED,
   MAX_RECORD_BYTES,
   NEWEST_FORMAT,
-  readJson,
   RECORD,
   recordName,
   REFUSAL,
@@ -59,7 +58,7 @@ async function readContents(store: ObjectStore, given: Damage | undefined, isWho
   const [lease, refusal, journal, cleared, damage] = await Promise.all([
     readLease(store),
     readReplaceable(store, REFUSAL),
-    readJson(store, EXPIRED),
+    readReplaceable(store, EXPIRED),
     isWhole ? null : readCleared(store),
     given ?? readDamage(store),
   ]);

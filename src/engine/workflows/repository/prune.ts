@@ -1,3 +1,4 @@
+import { RefusedError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { Progress } from '../../model/reading.ts';
@@ -13,7 +14,8 @@ import { findOlderShipper, isShipping, removeOldLeases } from './lease.ts';
 import { listEverySegment, listLasting, listRecent } from './list-log.ts';
 import { type ListedObject, type ObjectStore, removeAll } from './object-store.ts';
 import { readStored } from './read-log.ts';
-import { EXPIRED, type Expired, SNAPSHOTS, withoutSuffix, writeJson } from './record.ts';
+import { EXPIRED, type Expired, SNAPSHOTS, withoutSuffix } from './record.ts';
+import { readReplaceable, writeReplaceable } from './replaceable.ts';
 import { toLastingName } from './segment.ts';
 import { checkStoredSnapshot, findDamage } from './verify.ts';
 
@@ -64,11 +66,10 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     for (const [history, index] of Object.entries(expired.logs))
       if ((await unlessFailed(keepFindable(store, history, index, cleared))) === null) delete expired.logs[history];
     // A repository that is full takes no journal, and needs the prune all the more.
-    await unlessFailed(writeJson(store, EXPIRED.name, expired));
-    await removeAll(store, listNames(listExpiredSnapshots(store, expired, 'records')));
+    await unlessFailed(writeReplaceable(store, EXPIRED, expired));
+    await removeRecords(store, expired, earlier);
     const { keepsVersions } = await removeAll(store, counted(listGarbage(store, expired, cleared)));
-    // A bucket may retain every object for some days. The journal then names only what is gone.
-    await unlessFailed(store.remove([EXPIRED.name]));
+    await endJournal(store);
     // Some findings were about what is gone now.
     if (catalog.findings.length > 0) findings = [...(await readExistingCatalog(store)).findings, ...damage];
     if (keepsVersions) findings.push(VERSIONS_KEPT);
@@ -82,6 +83,29 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     return { object, takenAt, index, keptFor: plan.kept.get(backup) ?? null };
   });
   return { snapshots, removed, joined, findings };
+}
+
+/** If the bucket refuses that, the backups that it keeps must not stay hidden by the journal. */
+async function removeRecords(store: ObjectStore, expired: Expired, earlier: Expired): Promise<void> {
+  try {
+    await removeAll(store, listNames(listExpiredSnapshots(store, expired, 'records')));
+  } catch (error) {
+    if (!(error instanceof RefusedError)) throw error;
+    const gone = new Set(expired.snapshots);
+    for await (const { name } of listExpiredSnapshots(store, expired, 'records')) gone.delete(withoutSuffix(name));
+    const snapshots = [...new Set([...earlier.snapshots, ...gone])];
+    await unlessFailed(writeReplaceable(store, EXPIRED, { snapshots, logs: earlier.logs }));
+    throw error;
+  }
+}
+
+/** A bucket may retain every object for some days. An empty journal then takes the place of this one. */
+async function endJournal(store: ObjectStore): Promise<void> {
+  await store.remove([EXPIRED.name]).catch((error: unknown) => {
+    if (!(error instanceof RefusedError)) throw error;
+  });
+  if ((await readReplaceable(store, EXPIRED)) !== null)
+    await writeReplaceable(store, EXPIRED, { snapshots: [], logs: {} });
 }
 
 /** A history is found by its lasting objects. If the prune would leave only recent ones, the first of those is copied. */
