@@ -112,13 +112,14 @@ describe('live: the history of a repository of etcd', function () {
 
     rehearse(4);
     rehearse(4, '--identity', at('wrong'));
+    rehearse(3, '--identity', fs.readFileSync(at('key'), 'utf8'));
     rehearse(4, ...key, '--until', '99999');
     rehearse(4, ...key, '--timeline', '7');
     assert.notEqual(runJson(rehearsal(...key, '--binary', at('missing'))).code, 0);
     tool(['snapshot', 'verify', ...repo, '--identity', at('wrong')], 4);
-    assert.equal(outcomes().filter((each) => each.endsWith('incomplete')).length, 5);
+    assert.equal(outcomes().filter((each) => each.endsWith('incomplete')).length, 6);
     assert.deepEqual([protection(3).provenAt, check('restore', 3).ok], [provenAt, true]);
-    assert.equal(history(0).data.runs.length, 7);
+    assert.equal(history(0).data.runs.length, 8);
     tool(['drill', 'history', '--history', at('drills'), '--due']);
 
     follow();

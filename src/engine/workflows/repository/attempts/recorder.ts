@@ -1,7 +1,14 @@
 // Adds to the history for a command that otherwise only reads, and that has to work without the right to write.
 import fs from 'node:fs';
 import path from 'node:path';
-import { DeclinedError, InspectorError, UsageError } from '../../../errors.ts';
+import {
+  DeclinedError,
+  InspectorError,
+  RefusedError,
+  UnreachableError,
+  UnreadableError,
+  UsageError,
+} from '../../../errors.ts';
 import { resultOrError } from '../../../live/failures.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { orElse } from '../../../system/or-else.ts';
@@ -53,10 +60,19 @@ export class Recorder {
   }
 }
 
-/** The ending of an attempt whose error says nothing about the backup. */
+/**
+ * The ending of an attempt whose error says nothing about the backup. The message is left out, because it can repeat what
+ * was typed, such as a private key in the place of its file.
+ */
 export function toEnding(error: unknown): Ending {
-  if (error instanceof DeclinedError) return { outcome: 'interrupted', detail: error.message };
-  return { outcome: 'incomplete', detail: error instanceof InspectorError ? error.message : 'the tool has failed' };
+  return { outcome: error instanceof DeclinedError ? 'interrupted' : 'incomplete', detail: classify(error) };
+}
+
+function classify(error: unknown): string {
+  if (error instanceof RefusedError) return `it was refused by the rule ${error.rule}`;
+  if (error instanceof UnreachableError) return 'the repository could not be used, or the time ran out';
+  if (error instanceof UnreadableError) return 'a file could not be read';
+  return error instanceof InspectorError ? `it ended with the error ${error.code}` : 'the tool has failed';
 }
 
 /** It is asked before each write, because a volume can be unmounted meanwhile. */

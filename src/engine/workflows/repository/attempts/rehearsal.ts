@@ -77,9 +77,10 @@ export class RepositoryRehearsal {
 
   async failWith(error: unknown): Promise<Attempt> {
     const isFault = error instanceof CheckFailedError || (error instanceof RefusedError && FAULTS.includes(error.rule));
-    const ending = toEnding(error);
-    const outcome = this.isLost ? 'damaged' : isFault ? 'failed' : ending.outcome;
-    return this.recorder.end({ ...ending, outcome, ...(await this.describeBackup(undefined)) });
+    const ending = { ...toEnding(error), ...(await this.describeBackup(undefined)) };
+    if (!this.isLost) return this.recorder.end(isFault ? { ...ending, outcome: 'failed' } : ending);
+    const detail = error instanceof CorruptDataError ? `${error.file} ${error.problem}` : 'no snapshot is left';
+    return this.recorder.end({ ...ending, outcome: 'damaged', detail });
   }
 
   private findBackup(file: string): Backup | undefined {

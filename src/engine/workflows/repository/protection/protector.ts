@@ -291,7 +291,7 @@ export class Protector {
 
   private async rehearse(plan: RehearsalPlan): Promise<TaskResult> {
     const { product, token } = await this.describeCluster();
-    const lack = (await this.findLacks(plan)).find(({ isFatal }) => isFatal);
+    const lack = (await this.findLacks(plan)).find(({ fatal }) => fatal !== undefined);
     const variable = product.client.variables.token;
     const env = variable === undefined || token === null ? {} : { [variable]: token };
     return rehearse(plan, this.store, { lack, env }, this.ending.signal);

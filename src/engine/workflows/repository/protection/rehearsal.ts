@@ -42,8 +42,8 @@ export interface RehearsalPlan {
 export interface Lack {
   readonly message: string;
   readonly hint: string;
-  /** Set if no server can even be started. */
-  readonly isFatal?: true;
+  /** Set if no server can even be started. It says why, in words that repeat nothing of the command. */
+  readonly fatal?: string;
 }
 
 /** What keeps a rehearsal on this machine from being a whole proof. */
@@ -54,12 +54,13 @@ export async function findLacks(
 ): Promise<Lack[]> {
   const lacks: Lack[] = [];
   const opened = await resultOrError(tryKey(flags.identity, recipients));
-  if (opened instanceof InspectorError) lacks.push({ message: opened.message, hint: opened.hint, isFatal: true });
+  if (opened instanceof InspectorError)
+    lacks.push({ message: opened.message, hint: opened.hint, fatal: 'no private age key that fits was given' });
   if ((await server?.isInstalled(flags.binary)) !== true)
     lacks.push({
       message: `the program of ${title} was not found`,
       hint: 'Install it here, or name it with --binary',
-      isFatal: true,
+      fatal: `the program of ${title} was not found`,
     });
   if (server?.startsSealed !== true) return lacks;
   if (flags['unseal-command'] === undefined)
@@ -99,19 +100,21 @@ export async function rehearse(
 ): Promise<TaskResult> {
   const begun = newAttempt('rehearsal', 'scheduled', plan.tool);
   await writeAttempt(store, begun);
-  const ran: Ran =
-    lack === undefined
-      ? await runCommand(plan, store.location, { ...env, [ATTEMPT_VARIABLE]: begun.id }, stopped).catch(toEnding)
-      : { outcome: 'incomplete', detail: lack.message };
+  const { message, ...ending }: Ran =
+    lack?.fatal === undefined
+      ? await runCommand(plan, store.location, { ...env, [ATTEMPT_VARIABLE]: begun.id }, stopped).catch(toRan)
+      : { outcome: 'incomplete', detail: lack.fatal, message: lack.message };
   const recorded = (await findAttempt(store, begun))?.outcome ?? 'begun';
-  if (recorded !== 'begun') return { outcome: toTaskOutcome(recorded), detail: ran.detail };
-  const ending = ran.hasVerdict ? { outcome: ran.outcome, detail: 'its evidence could not be stored' } : ran;
-  await writeAttempt(store, withEnding(begun, ending));
-  return { outcome: toTaskOutcome(ending.outcome), detail: ran.detail };
+  if (recorded === 'begun') await writeAttempt(store, withEnding(begun, ending));
+  return { outcome: toTaskOutcome(recorded === 'begun' ? ending.outcome : recorded), detail: message };
 }
 
-/** The `detail` of a verdict may quote the server. */
-type Ran = Ending & { readonly hasVerdict?: true };
+/** What is recorded unless the command has recorded its own end, and the `message` for the log of the shipper. */
+type Ran = Ending & { readonly message: string };
+
+function toRan(error: unknown): Ran {
+  return { ...toEnding(error), message: error instanceof Error ? error.message : String(error) };
+}
 
 function runCommand(plan: RehearsalPlan, repo: string, env: NodeJS.ProcessEnv, stopped: AbortSignal): Promise<Ran> {
   return withBackupScratch(plan.scratch, 'proof', async (scratch): Promise<Ran> => {
@@ -132,13 +135,13 @@ function runCommand(plan: RehearsalPlan, repo: string, env: NodeJS.ProcessEnv, s
       once(child, 'exit').then((how) => how.join(''), String),
     ]);
     const { data, error } = ENVELOPE.safeParse(tryParseJson(output)).data ?? {};
+    const message = data?.detail ?? error?.message;
     // A pass whose evidence is not stored proves nothing to others.
-    if (data != null)
-      return { outcome: data.verdict === 'fail' ? 'failed' : 'incomplete', detail: data.detail, hasVerdict: true };
-    if (error != null) return { outcome: 'incomplete', detail: error.message };
+    const outcome = data?.verdict === 'fail' ? 'failed' : 'incomplete';
+    if (message !== undefined) return { outcome, detail: 'snapshot rehearse has recorded no result', message };
     // systemd stops the shipper too when the rehearsal is killed for its memory.
     const wasStopped = stopped.aborted && child.signalCode !== 'SIGKILL';
     const detail = `snapshot rehearse ended without a result (${ending})`;
-    return { outcome: wasStopped ? 'interrupted' : 'killed', detail };
+    return { outcome: wasStopped ? 'interrupted' : 'killed', detail, message: detail };
   });
 }
