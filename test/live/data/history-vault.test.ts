@@ -52,6 +52,19 @@ describe('live: the proof of a backup of Vault', function () {
     for (const cleanUp of cleanups.splice(0).toReversed()) await cleanUp();
   });
 
+  it('ends with a rekey also where only snapshots are stored', async () => {
+    tool(['snapshot', 'save', ...words]);
+    rehearse(0, key);
+    await vault.stop(0);
+    await vault.restart(0);
+    await until('an active Vault', async () => (await vault.call(0, '/v1/sys/leader'))['is_self'] === true, 60_000);
+    tool(['snapshot', 'save', ...words]);
+    assert.equal(readProof().ok, true);
+    await rekey();
+    tool(['snapshot', 'save', ...words]);
+    assert.match(readProof().detail, /keys of the seal/);
+  });
+
   it('outlasts a later snapshot, ends with a rekey, and stores no key', async () => {
     const shipper = new RunningCli(['snapshot', 'follow', vault.directory(0), ...words, '--timeout', '5m']);
     cleanups.push(() => (shipper.kill(), shipper.ended));

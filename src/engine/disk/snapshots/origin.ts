@@ -10,6 +10,8 @@ export interface SnapshotOrigin {
   readonly machine?: string;
   /** The hash over the log up to the last entry in the snapshot. */
   readonly chainHash?: string;
+  /** Changes with the keys that unseal the snapshot, and reveals nothing about them. */
+  readonly sealId?: string;
   /** The addresses of the members. */
   readonly addresses?: readonly string[];
   /** Hashes of the state are comparable only if this is equal. */

@@ -56,6 +56,8 @@ export const RECORD = z.object({
   completeAt: z.iso.datetime().nullable().optional(),
   /** What a restore needs besides the snapshot. Each completes "It needs ". */
   needs: z.array(z.string()).optional(),
+  /** Changes with the keys that unseal it. */
+  sealId: z.string().optional(),
 });
 
 /** Describes a stored snapshot. It is written after the snapshot and removed before it. */

@@ -111,6 +111,7 @@ export async function saveToRepository(
       ...(!keepsFormat && place),
       completeAt: taken.isCurrent ? askedAt : null,
       needs: (taken.report.needs ?? []).map(({ detail }) => detail),
+      sealId: taken.origin.sealId,
       ...(isShipper && catalog.contents.shipped !== null && { previous: catalog.contents.shipped }),
     };
     await writeJson(store, recordName(record), record);

@@ -4,7 +4,7 @@ import { SealSettings } from '../snapshot/vault-seal.ts';
 import { chunkOf } from './raft-log.ts';
 import { decodeVaultWrites, type VaultWrite } from './vault-operations.ts';
 
-const STORED_ROOT_KEY = 'core/hsm/barrier-unseal-keys';
+export const STORED_ROOT_KEY = 'core/hsm/barrier-unseal-keys';
 const SHAMIR_KEY = 'core/shamir-kek';
 const SEAL_SETTINGS = 'core/seal-config';
 /** The root key under the keyring, by the names of Vault and of OpenBao. OpenBao also deletes the first. */

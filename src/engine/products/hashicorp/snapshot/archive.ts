@@ -121,7 +121,7 @@ function checkContents(
   checkSums(list, contents, format);
   if (contents.state !== null)
     checkContent(list, contents.state, meta, { file: source.name, byteOffset: contents.offsets.get('state.bin') ?? 0 });
-  const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink.samples) : {};
+  const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink) : {};
   const report = { ...blankReport(path, format, source.size), ...(meta && metaFields(meta)) };
   report.parts = contents.state?.parts ?? [];
   if (contents.state?.fork !== undefined) report.fork = contents.state.fork;

@@ -11,13 +11,15 @@ import {
 import type { RecordSink } from '../../../disk/snapshots/reader.ts';
 import { readTar } from '../../../formats/archives/tar.ts';
 import { findLayout } from '../disk/layout.ts';
+import { STORED_ROOT_KEY } from '../disk/vault-key-changes.ts';
 import { StorageEntryCounter } from './vault-entries.ts';
 
 /** Vault writes these entries when it is initialised. They are encrypted, and are compared as they are stored. */
 const VAULT_KEYS = ['core/cluster/local/info', 'core/keyring', 'core/wrapping/jwtkey'];
 
-export function vaultOrigin(samples: Samples): SnapshotOrigin {
+export function vaultOrigin({ samples, sealId }: VaultSampleSink): SnapshotOrigin {
   return {
+    ...(sealId !== undefined && { sealId }),
     compareWithMember(directory) {
       const layout = findLayout(directory);
       const file = layout?.vault == null ? undefined : path.join(layout.root, layout.vault);
@@ -34,11 +36,14 @@ export function vaultOrigin(samples: Samples): SnapshotOrigin {
 /** Collects the samples from the entries of a Vault snapshot, which come sorted by key. */
 export class VaultSampleSink implements RecordSink {
   readonly samples: Samples = new Map();
+  /** A digest of the root key as the seal has encrypted it. Every rekey writes that again. */
+  sealId: string | undefined;
   isComplete = false;
 
   put(type: string, key: string, entry: Uint8Array): void {
     if (type !== 'StorageEntry') return;
     this.isComplete ||= VAULT_KEYS.every((wanted) => wanted < key);
+    if (key === STORED_ROOT_KEY) this.sealId = sampleDigest(entry).slice(0, 16);
     if (!VAULT_KEYS.includes(key)) return;
     // Tag, length and key; then the tag and the varint length of the value.
     let at = 2 + key.length + 1;

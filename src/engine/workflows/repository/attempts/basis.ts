@@ -32,7 +32,7 @@ export async function findBasis(catalog: Catalog, backup = findPresentBackup(cat
   return {
     timeline: backup.timeline,
     recipients: backup.record.recipients.toSorted(),
-    seal: hasSeal ? identifySeal(catalog, backup) : null,
+    seal: hasSeal ? (backup.record.sealId ?? guessSeal(catalog, backup)) : null,
   };
 }
 
@@ -45,8 +45,8 @@ export function findLastHistory({ timelines }: Catalog, timeline: number): strin
     .at(-1);
 }
 
-/** A shipper begins a new history wherever the log changes the seal, and a record names the kind of the seal. */
-function identifySeal(catalog: Catalog, { timeline, record }: Backup): string {
+/** For the records of versions up to 0.4.0. A shipper begins a new history wherever the log changes the seal. */
+function guessSeal(catalog: Catalog, { timeline, record }: Backup): string {
   return crypto.hash('sha256', JSON.stringify([findLastHistory(catalog, timeline), record.needs]), 'hex').slice(0, 16);
 }
 
