@@ -44,7 +44,7 @@ describe('a backup repository, over simulated months with damage and lost object
 
   for (const [fault, edits] of Object.entries(PLANTED_NEGLECT))
     it(`notices when ${fault}`, async () => {
-      const { failures } = await runSimulated(1, 6, edits, 'months');
+      const { failures } = await runSimulated(4, 9, edits, 'months');
       console.log(`      ${failures[0]?.slice(0, 150)}`);
       assert.equal(failures.length, 1);
     });

@@ -11,7 +11,7 @@ import { type Catalog, isFuture } from '../../engine/workflows/repository/histor
 import { listAdvisedFindings } from '../../engine/workflows/repository/protection/losses.ts';
 import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
 import type { SnapshotRecord } from '../../engine/workflows/repository/record.ts';
-import { fetchBackup, type FetchedBackup, type FetchOptions } from '../../engine/workflows/repository/fetch.ts';
+import { fetchWholeBackup, type FetchedBackup, type FetchOptions } from '../../engine/workflows/repository/fetch.ts';
 import { type RepositoryVerification, verifyRepository } from '../../engine/workflows/repository/verify.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { findingLines, head, paragraphs, shortTable, table } from '../render/screen.ts';
@@ -40,7 +40,7 @@ export interface RepositoryData {
 }
 
 export async function fetchFrom(location: string, options: FetchOptions): Promise<FetchedBackup> {
-  return fetchBackup(await openRepository(location), options);
+  return fetchWholeBackup(await openRepository(location), options);
 }
 
 export async function listRepository(repo: string): Promise<Answer<RepositoryData>> {

@@ -100,7 +100,7 @@ describe('live: a repository in a bucket with versioning', function () {
     for (let n = 0; n < 3; n++) await write().then(() => shipper.catchUp());
     const [damaged] = await listNames(objects, 'recent');
     await objects.put(damaged!, [Buffer.from('not what was shipped')]);
-    const { error } = tool(['inspect', 'keys', ...repo()], 4, minio.env);
+    const { error } = tool(['inspect', 'keys', ...repo()], 3, minio.env);
     const last = /--until (\d+)/.exec(error!.hint)![1]!;
     assert.equal(Object.keys(await cluster.readRestored([...repo(), '--until', last], minio.env)).length, 2);
     await until('the damage to be recorded', async () => (await readDamage(objects)).has(damaged!), 120_000);

@@ -45,7 +45,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
       'const member = await this.members',
       "await this.writeLease('take'); const member = await this.members",
     ),
-    edit('shipping/follow.ts', '{ isReleased, isYielding, canProve, readBack, doubt }', '{ isReleased }'),
+    edit('shipping/follow.ts', 'isYielding,\n          canProve,', ''),
     edit('shipping/follow.ts', 'if (needsSnapshot || this.isStalled) await this.release();', ''),
   ],
   'a follower that is behind vouches for the backup': [

@@ -9,7 +9,13 @@ import type { TimeMark } from '../../operations/replay/stream.ts';
 import { readExistingCatalog } from './catalog.ts';
 import { openRepository } from './open.ts';
 import { decryptWith } from './encryption.ts';
-import { type FetchedBackup, fetchBackup, type FetchOptions, fetchSnapshot, makeDownloadDirectory } from './fetch.ts';
+import {
+  type FetchedBackup,
+  fetchWholeBackup,
+  type FetchOptions,
+  fetchSnapshot,
+  makeDownloadDirectory,
+} from './fetch.ts';
 import { chooseRestore } from './history/target.ts';
 import { type Backup, type History, isUsable, type Timeline } from './history/types.ts';
 import { LogFile } from './log-file.ts';
@@ -41,7 +47,7 @@ export interface FetchedTimeline extends FetchedBackup {
 
 /** Downloads what a restore to the target would use. @throws As `fetchBackup`. */
 export async function fetchState(location: string, options: FetchOptions): Promise<FetchedTimeline> {
-  const { choice, ...fetched } = await fetchBackup(await openRepository(location), options);
+  const { choice, ...fetched } = await fetchWholeBackup(await openRepository(location), options);
   return {
     ...fetched,
     timeline: choice.timeline.number,

@@ -2,7 +2,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { CorruptDataError, UsageError } from '../../errors.ts';
+import { CorruptDataError, RefusedError, UsageError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { ReadOptions } from '../../model/reading.ts';
 import { scratchDirectory } from '../../sites/paths/unpack-room.ts';
@@ -45,7 +45,11 @@ export interface FetchedBackup {
  * @throws {CorruptDataError} If no snapshot for that state is intact.
  * @throws {RefusedError} `wrong-key`, or as `chooseRestore`.
  */
-export function fetchBackup(store: ObjectStore, options: FetchOptions): Promise<FetchedBackup & { choice: Choice }> {
+export function fetchBackup(
+  store: ObjectStore,
+  options: FetchOptions,
+  onDamage?: (error: DamagedObjectError) => void,
+): Promise<FetchedBackup & { choice: Choice }> {
   const directory = makeDownloadDirectory(options);
   let held: { readonly object: string; readonly snapshot: SnapshotSource } | null = null;
   const open = async (backup: Backup) => {
@@ -57,19 +61,24 @@ export function fetchBackup(store: ObjectStore, options: FetchOptions): Promise<
     }
     return { decrypt, snapshot: held.snapshot };
   };
-  return chooseAroundDamage(store, options, async (choice, damage) => {
-    const { backup, result, warnings } = await tryBackups(choice.backups, open, damage);
-    const { end } = choice.timeline;
-    return {
-      choice,
-      snapshot: result.snapshot,
-      shipped: await fetchLog(store, backup, result.decrypt, directory, options, damage),
-      complete: { index: backup.lastIndex, atMs: backup.lastMs },
-      knownEnd: { index: end.index, atMs: end.atMs },
-      findings: [...choice.findings, ...warnings],
-      damage: Array.from(damage, ([object, problem]) => ({ object, problem })),
-    };
-  });
+  return chooseAroundDamage(
+    store,
+    options,
+    async (choice, damage) => {
+      const { backup, result, warnings } = await tryBackups(choice.backups, open, damage);
+      const { end } = choice.timeline;
+      return {
+        choice,
+        snapshot: result.snapshot,
+        shipped: await fetchLog(store, backup, result.decrypt, directory, options, damage),
+        complete: { index: backup.lastIndex, atMs: backup.lastMs },
+        knownEnd: { index: end.index, atMs: end.atMs },
+        findings: [...choice.findings, ...warnings],
+        damage: Array.from(damage, ([object, problem]) => ({ object, problem })),
+      };
+    },
+    onDamage,
+  );
 }
 
 /**
@@ -80,6 +89,7 @@ export async function chooseAroundDamage<T>(
   store: ObjectStore,
   target: Target,
   read: (choice: Choice, damage: Map<string, string>) => Promise<T>,
+  onDamage?: (error: DamagedObjectError) => void,
 ): Promise<T> {
   const damage = new Map<string, string>();
   const vanished = new Set<string>();
@@ -91,10 +101,26 @@ export async function chooseAroundDamage<T>(
       if (!(error instanceof DamagedObjectError) || parseSegment({ name: error.object, bytes: 0 }) === null)
         throw error;
       if (damage.has(error.object) || vanished.has(error.object)) throw error;
+      onDamage?.(error);
       if (error instanceof VanishedError) vanished.add(error.object);
       else damage.set(error.object, error.problem);
     }
   }
+}
+
+/**
+ * Like `fetchBackup`, for the commands that end at a gap. They report a gap that damage has caused as that damage.
+ * @throws {DamagedObjectError}
+ */
+export async function fetchWholeBackup(store: ObjectStore, options: FetchOptions): ReturnType<typeof fetchBackup> {
+  const errors: DamagedObjectError[] = [];
+  const fetched = await fetchBackup(store, options, (error) => errors.push(error)).catch((error: unknown) => {
+    throw error instanceof RefusedError && error.rule === 'log-gap' ? (errors[0] ?? error) : error;
+  });
+  const [{ lastIndex, shippedTo }] = fetched.choice.backups;
+  const wantsNewest = options.until === undefined && options.beforeMs === undefined && options.hasOtherLogs !== true;
+  if (errors[0] !== undefined && wantsNewest && lastIndex < shippedTo) throw errors[0];
+  return fetched;
 }
 
 /** The directory exists until this process ends. */

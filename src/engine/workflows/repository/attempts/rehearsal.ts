@@ -28,6 +28,7 @@ export class RepositoryRehearsal {
   private damage: DamagedObject[] = [];
   /** Set once it is known that the backup cannot be restored because of damage or loss. */
   private isLost = false;
+  private loss = 'no snapshot is left';
 
   constructor(
     private readonly store: ObjectStore,
@@ -38,7 +39,7 @@ export class RepositoryRehearsal {
     return this.recorder.attempt.mode !== 'point';
   }
 
-  /** @throws {CorruptDataError} If the newest state is wanted, and cannot be reached. */
+  /** @throws {CorruptDataError} If the newest state is wanted, and damage hides it. @throws {RefusedError} `log-gap`. */
   async openReplay(options: FetchOptions & ReplayOptions): Promise<Replay> {
     const catalog = (this.catalog = await readCatalog(this.store));
     this.isLost = catalog.backups.length === 0;
@@ -48,13 +49,13 @@ export class RepositoryRehearsal {
       this.damage = [...fetched.damage];
       const isShort = fetched.complete.index < fetched.knownEnd.index;
       if (this.wantsNewest && (isShort || fetched.findings.some(({ rule }) => rule === 'earlier-history')))
-        throw this.explainLoss(catalog, fetched);
+        throw this.explainLoss(catalog, fetched, isShort ? 'log-gap' : null);
       const replay = await planReplay({ ...fetched, members: [] }, options);
       return { ...replay, findings: [...fetched.findings, ...replay.findings] };
     } catch (error) {
       if (error instanceof CorruptDataError && !this.isLost) await this.examine(error);
       const isLoss = this.wantsNewest && error instanceof RefusedError && LOSSES.includes(error.rule);
-      throw isLoss ? this.explainLoss(catalog, fetched) : error;
+      throw isLoss && !this.isLost ? this.explainLoss(catalog, fetched, error.rule) : error;
     } finally {
       await this.recorder.noteDamage({ damaged: this.damage });
     }
@@ -79,7 +80,7 @@ export class RepositoryRehearsal {
     const isFault = error instanceof CheckFailedError || (error instanceof RefusedError && FAULTS.includes(error.rule));
     const ending = { ...toEnding(error), ...(await this.describeBackup(undefined)) };
     if (!this.isLost) return this.recorder.end(isFault ? { ...ending, outcome: 'failed' } : ending);
-    const detail = error instanceof CorruptDataError ? `${error.file} ${error.problem}` : 'no snapshot is left';
+    const detail = error instanceof CorruptDataError ? `${error.file} ${error.problem}` : this.loss;
     return this.recorder.end({ ...ending, outcome: 'damaged', detail });
   }
 
@@ -101,7 +102,8 @@ export class RepositoryRehearsal {
       this.damage.length > 0 || (backup === undefined ? error instanceof DamagedObjectError : backup.defect !== null);
   }
 
-  private explainLoss({ findings }: Catalog, fetched: FetchedBackup | undefined): CorruptDataError {
+  /** @param rule The refusal for objects that are missing, and not damaged. */
+  private explainLoss({ findings }: Catalog, fetched: FetchedBackup | undefined, rule: RuleId | null): Error {
     this.isLost = true;
     const listed = findings.find(({ severity }) => severity === 'error');
     const { object = listed?.file, problem = listed?.message ?? 'lacks entries that were stored' } =
@@ -110,12 +112,13 @@ export class RepositoryRehearsal {
       fetched === undefined
         ? 'snapshot list --repo shows what is left'
         : `To rehearse what is left, give --until ${fetched.complete.index}`;
-    return new CorruptDataError(
-      [this.store.location, object ?? []].flat().join('/'),
-      0,
-      `${problem}, so the newest state cannot be restored`,
-      `Take a new snapshot with snapshot save --repo, unless a running shipper does. ${earlier}`,
-    );
+    const file = [this.store.location, object ?? []].flat().join('/');
+    const said = `${problem}, so the newest state cannot be restored`;
+    const hint = `Take a new snapshot with snapshot save --repo, unless a running shipper does. ${earlier}`;
+    this.loss = `${file}: ${said}`;
+    return rule === null || this.damage.length > 0
+      ? new CorruptDataError(file, 0, said, hint)
+      : new RefusedError(rule, this.loss, hint);
   }
 }
 
