@@ -11,12 +11,16 @@ const REPO = ['--repo', 'repo'];
 async function shipKeys(bed: Bed): Promise<Record<string, string>> {
   const shipper = bed.spawnCli(['snapshot', 'follow', ...bed.hostFlags(), ...REPO, '--timeout', '5m']);
   await shipper.waitForOutput(/"snapshot"/);
-  const keys = await writeKeys(bed, 'shipped', 1);
-  const writtenAtMs = Date.now();
-  await waitFor('a complete backup', async () => {
-    const { stdout } = await bed.cli(['doctor', ...REPO, '--json']);
-    return Date.parse(JSON.parse(stdout).data.protection.completeAt) > writtenAtMs;
-  });
+  const keys: Record<string, string> = {};
+  // The shipper of a new etcd 3.4 may take a second snapshot, which holds the first keys.
+  for (const prefix of ['first', 'second']) {
+    Object.assign(keys, await writeKeys(bed, prefix, 1));
+    const writtenAtMs = Date.now();
+    await waitFor('a complete backup', async () => {
+      const { stdout } = await bed.cli(['doctor', ...REPO, '--json']);
+      return Date.parse(JSON.parse(stdout).data.protection.completeAt) > writtenAtMs;
+    });
+  }
   await shipper.kill('SIGTERM');
   return keys;
 }
