@@ -21,14 +21,17 @@ describe('the errors of a bucket with limits', () => {
     assert.equal(bench.proxy.seen.length, 1);
   });
 
-  for (const [status, code, exit] of [
-    [403, 'RetentionPolicyNotMet', EXIT.refused],
-    [409, 'ObjectLockedByBucketPolicy', EXIT.unreachable],
+  for (const [status, code] of [
+    [403, 'RetentionPolicyNotMet'],
+    [409, 'ObjectLockedByBucketPolicy'],
   ] as const)
     it(`explain ${code}`, async () => {
       bench.proxy.on(/./, (exchange) => exchange.reject(status, code), Infinity);
-      assert.match((await failure(putAll(bench.open(), ['a']), exit)).message, /retains a, and forbids replacing/);
-      assert.match((await failure(bench.open().remove(['a', 'b']), exit)).message, /forbids deleting/);
+      assert.match(
+        (await failure(putAll(bench.open(), ['a']), EXIT.refused)).message,
+        /retains a, and forbids replacing/,
+      );
+      assert.match((await failure(bench.open().remove(['a', 'b']), EXIT.refused)).message, /forbids deleting/);
     });
 
   it('point to other credentials if a removal is denied', async () => {

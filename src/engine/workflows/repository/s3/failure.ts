@@ -106,7 +106,11 @@ export function judgeRejection({ status, headers, body, request }: Rejection, se
     return fail(VERSIONS_HINT, {}, `${request.name} has as many versions as the bucket allows`);
   if (RETAINED_CODES.has(code)) {
     const problem = `the bucket retains ${request.name}, and forbids ${request.isRemoval ? 'deleting' : 'replacing'} it`;
-    return fail(request.isRemoval ? RETENTION_HINT : 'Wait until its retention or hold has ended', {}, problem);
+    return fail(
+      request.isRemoval ? RETENTION_HINT : 'Wait until its retention or hold has ended',
+      { kind: 'refused' },
+      problem,
+    );
   }
   if (FULL_CODES.has(code) || status === 507) return fail(ROOM_HINT);
   if (STALE_CODES.has(code) && code !== 'InvalidAccessKeyId') return fail(TOKEN_HINT);
