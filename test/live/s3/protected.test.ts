@@ -161,7 +161,7 @@ describe('live: etcd in a protected bucket', function () {
     const snapshots = await listNames(openAsOwner(), 'snapshots');
     const stored = await minio.ask('HEAD', `/backups/etcd/${snapshots[0]}`);
     assert.equal(stored.headers.get('x-amz-object-lock-mode'), 'COMPLIANCE');
-    for (const name of ['expired.json', 'pruned/1.json'])
+    for (const name of ['expired.json', 'expired/1.json', 'pruned/1.json'])
       await failure(putAll(new S3Store(LOCATION, writer), [name]), EXIT.refused);
     assert.match((await prune(writer, EXIT.refused)).error.hint, /may not delete/);
     const left = await listNames(openAsOwner(), 'snapshots');
