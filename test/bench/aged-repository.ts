@@ -24,6 +24,7 @@ import { writeEtcdSnapshot } from './inputs.ts';
 export const DAY_S = 86_400;
 const KEPT_DAYS = 7;
 const RENEWAL_S = 5;
+const LEASES = 20;
 
 export interface Aging {
   readonly days: number;
@@ -68,7 +69,7 @@ export async function generateRepository(store: ObjectStore, aging: Aging): Prom
   }
   await setFormatMark(store);
   const lease = new Lease(store, 1000);
-  for (let n = 0; n < 20; n++)
+  for (let n = 0; n < LEASES; n++)
     await lease.write({ history, index: end, completeAtMs: timeOf(end) }, { isReleased: true });
   await prune(store, { keep: undefined, keepWithinMs: KEPT_DAYS * DAY_S * 1000, act: true });
   return { history, end };
@@ -128,7 +129,7 @@ export async function addDeleteMarkers(
     hide(`${namePrefix(history, index, RECENT)}-${index}-2-${Date.now()}-00000000-${'0'.repeat(32)}.gz.age`);
   let oldest = 0;
   for await (const { name } of store.list('lease')) oldest = Number(name.replaceAll(/\D/g, ''));
-  for (let age = 1; age <= (days * DAY_S) / RENEWAL_S; age++)
+  for (let age = LEASES; age < LEASES + (days * DAY_S) / RENEWAL_S; age++)
     hide(String(oldest + age).replace(/(\d{6})(\d{3})(\d{3})/, 'lease/$1/$2/$3.json'));
   return count;
 }
