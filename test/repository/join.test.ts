@@ -5,22 +5,44 @@ import { RefusedError } from '../../src/engine/errors.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { UNCHANGED } from '../../src/engine/workflows/repository/encryption.ts';
 import { joinSegments } from '../../src/engine/workflows/repository/join.ts';
+import { prune } from '../../src/engine/workflows/repository/prune.ts';
 import { readLog } from '../../src/engine/workflows/repository/read-log.ts';
-import { nameByTime, nameHistory, writeJson } from '../../src/engine/workflows/repository/record.ts';
-import { decodeEntries, encodeEntry, nameSegment, toTip } from '../../src/engine/workflows/repository/segment.ts';
+import {
+  nameByTime,
+  nameHistory,
+  tagCluster,
+  timeInName,
+  writeJson,
+} from '../../src/engine/workflows/repository/record.ts';
+import {
+  decodeEntries,
+  encodeEntry,
+  nameSegment,
+  toRecentName,
+  toTip,
+} from '../../src/engine/workflows/repository/segment.ts';
 import { MemoryStore } from './model/memory-store.ts';
 
 const START_MS = Date.parse('2026-03-14T00:00:00Z');
-const HISTORY = nameHistory(nameByTime(START_MS), 1, '00000000');
+const HISTORY = nameHistory(nameByTime(START_MS), 1, tagCluster({ clusterId: null, recipients: [] }));
+
+async function storeSnapshot(store: MemoryStore, name: string, index: number, history: string | null): Promise<void> {
+  const cluster = { product: 'etcd', clusterId: null, members: [], addresses: [], index, term: 1, revision: 1 };
+  const object = `snapshots/${name}.snap`;
+  const stored = { format: 2, object, bytes: 0, sha256: '', recipients: [], timeline: 1 };
+  await store.put(object, []);
+  await writeJson(store, `snapshots/${name}.json`, {
+    ...stored,
+    ...cluster,
+    takenAt: new Date(timeInName(name)),
+    history,
+  });
+}
 
 /** One segment a second, each with one entry, after a snapshot at entry 0. */
-async function buildRepository(seconds: number): Promise<MemoryStore> {
-  const store = new MemoryStore();
-  const stem = `snapshots/${HISTORY.split('-t1-')[0]}`;
-  const cluster = { product: 'etcd', clusterId: null, members: [], addresses: [], index: 0, term: 1, revision: 1 };
-  const stored = { format: 2, object: `${stem}.snap`, bytes: 0, sha256: '', recipients: [], timeline: 1 };
-  await store.put(stored.object, []);
-  await writeJson(store, `${stem}.json`, { ...stored, ...cluster, takenAt: new Date(START_MS), history: HISTORY });
+async function buildRepository(seconds: number, kind: MemoryStore['kind'] = 'directory'): Promise<MemoryStore> {
+  const store = new MemoryStore(kind);
+  await storeSnapshot(store, HISTORY.split('-t1-')[0]!, 0, HISTORY);
   for (let index = 1; index <= seconds; index++) {
     const entry = { index, term: 1, kind: 'command', data: Buffer.from(`write ${index}`) };
     const content = zlib.gzipSync(encodeEntry(entry));
@@ -28,7 +50,7 @@ async function buildRepository(seconds: number): Promise<MemoryStore> {
       { history: HISTORY, first: index, tip: toTip(entry), atMs: START_MS + index * 1000 },
       content,
     );
-    await store.put(`${name}.gz`, [content]);
+    await store.put(`${store.isBucket && index > 1 ? toRecentName(name) : name}.gz`, [content]);
   }
   return store;
 }
@@ -99,6 +121,16 @@ describe('joined segments, in a repository that the test builds', function () {
         [25, 2, 5],
       );
     }
+  });
+
+  it('leave the log of a kept snapshot findable, if its group stayed among the recent segments', async () => {
+    const store = await buildRepository(35, 'bucket');
+    store.objects.set(listNames(store, '.gz')[11]!, Buffer.from('damaged'));
+    for (const _ of [1, 2]) await joinSegments(store, HISTORY, { groupSize: 10 });
+    await storeSnapshot(store, nameByTime(START_MS + 15_500), 15, null);
+    await prune(store, { keep: 1, keepWithinMs: undefined, act: true });
+    const { backups, findings } = await readCatalog(store);
+    assert.deepEqual([backups.map(({ record, lastIndex }) => [record.index, lastIndex]), findings], [[[15, 35]], []]);
   });
 
   it('do not replace their segments if they are damaged, and do not hide a damaged or missing one', async () => {

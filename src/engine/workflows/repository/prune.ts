@@ -108,11 +108,17 @@ async function endJournal(store: ObjectStore): Promise<void> {
     await writeReplaceable(store, EXPIRED, { snapshots: [], logs: {} });
 }
 
-/** A history is found by its lasting objects. If the prune would leave only recent ones, the first of those is copied. */
+/** A history is listed from its first lasting object on. If the prune would leave a recent one before that, it is copied. */
 async function keepFindable(store: ObjectStore, history: string, firstNeeded: number, cleared: Cleared | null) {
   if (store.isBucket !== true) return true;
-  for await (const { tip } of listLasting(store, history, 0)) if (tip.index >= firstNeeded) return true;
-  for await (const segment of listRecent(store, history, firstRecent(cleared, history))) {
+  let lastingFrom: number | undefined;
+  for await (const { first, tip } of listLasting(store, history, 0)) {
+    if (tip.index < firstNeeded) continue;
+    if (first <= firstNeeded + 1) return true;
+    lastingFrom = first;
+    break;
+  }
+  for await (const segment of listRecent(store, history, firstRecent(cleared, history), lastingFrom)) {
     if (segment.tip.index < firstNeeded) continue;
     await store.put(toLastingName(segment.name), [(await readStored(store, segment)).stored]);
     break;

@@ -68,7 +68,8 @@ export class Versions<T> {
     // If all versions have expired, the next one still has to be listed before their remains.
     const number = this.known === null ? Math.floor(Date.now() / 1000) : this.known.number + 1;
     await writeJson(this.store, this.nameOf(number), value);
-    this.known = { number, at };
+    // Another process may have begun at another number, which only a listing shows.
+    if (this.known !== null) this.known = { number, at };
   }
 
   /** Removes a batch of old versions if the last one that was added completes it. */

@@ -72,7 +72,8 @@ export function judgeRepetition(
   records: Records,
 ): { confirm: string; discarded: string[] } {
   const first = { confirm: preview.confirm, discarded: [] };
-  if (preview.rewind === undefined || journal.isOpen) return first;
+  const isContinued = journal.isOpen && describePoint(journal.binding?.target) !== null;
+  if (preview.rewind === undefined || isContinued) return first;
   const lines = findLastRun(preview, journal, records);
   const runId = runIdOf(lines);
   if (runId === undefined) return first;

@@ -2,10 +2,11 @@
 import { type DoctorCheck, warning, wrong } from '../../../model/doctor-check.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { findPresentBackup } from '../attempts/basis.ts';
+import { findReach } from '../history/logs.ts';
 import type { Backup, Catalog } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
 import { timeInName } from '../record.ts';
-import { LOG } from '../segment.ts';
+import { LOG, parseSegment } from '../segment.ts';
 
 const CHECK = 'repository';
 const EARLIER_FIX =
@@ -15,7 +16,12 @@ const EARLIER_FIX =
 export function concernsEarlierPoints({ severity, file }: Finding, catalog: Catalog): boolean {
   const present = findPresentBackup(catalog);
   if (severity !== 'error' || file === null || present?.defect !== null || findWeakness(catalog) !== null) return false;
-  if (file.startsWith(`${LOG}/`) || catalog.backups.some(({ record }) => record.object === file)) return true;
+  if (
+    file.startsWith(`${LOG}/`) ||
+    parseSegment({ name: file, bytes: 0 }) !== null ||
+    catalog.backups.some(({ record }) => record.object === file)
+  )
+    return true;
   // A later snapshot whose record is lost may hold a newer state.
   return timeInName(file) < timeInName(present.record.object);
 }
@@ -44,8 +50,13 @@ export function checkFindings(catalog: Catalog): FindingCheck[] {
     });
 }
 
-/** Whether an object is a snapshot, and an earlier one with its log reaches everything that it does. */
-function isBridged(object: string | null, { backups }: Catalog): boolean {
+/** Whether other objects hold all that this one did: other segments, or an earlier snapshot with its log. */
+function isBridged(object: string | null, { backups, timelines }: Catalog): boolean {
+  const segment = parseSegment({ name: object ?? '', bytes: 0 });
+  if (segment !== null) {
+    const log = timelines.flatMap(({ histories }) => histories).find(({ history }) => history === segment.history);
+    return log !== undefined && (findReach(log, segment.first - 1)?.tip.index ?? 0) >= segment.tip.index;
+  }
   const lost = backups.find(({ record }) => record.object === object);
   const bridges = ({ timeline, record, lastIndex }: Backup): boolean =>
     timeline === lost?.timeline && record.index <= lost.record.index && lastIndex >= lost.lastIndex;

@@ -9,6 +9,7 @@ import { type Backup, type Catalog, isFuture, isUsable, type Point } from '../hi
 import { findWeakness } from '../history/weakness.ts';
 import { type ReadBackPromise, readHeldLease } from '../lease.ts';
 import type { ObjectStore } from '../object-store.ts';
+import { NEWEST_FORMAT } from '../record.ts';
 import { checkProof, checkVerification, describeTime, READ_THE_LOG } from './attempt-checks.ts';
 import { findOldestMs } from './losses.ts';
 import { type Proofs, readProofs, toTaskResult } from './proofs.ts';
@@ -108,9 +109,11 @@ function toTime(atMs: number): string | null {
 }
 
 function checkWeakness(weakness: string, { shipper }: ProtectionFacts): DoctorCheck {
+  // Earlier releases do not read the record of damage.
+  const isHealing = (shipper?.format ?? 0) >= NEWEST_FORMAT;
   const save = 'Take a new snapshot with snapshot save --repo';
   const wait = `The shipper on ${shipper?.host} takes a new snapshot by itself. If this stays for minutes, read its log`;
-  return wrong('backup', weakness, shipper === null ? `${save}, or start snapshot follow` : wait);
+  return wrong('backup', weakness, shipper === null ? `${save}, or start snapshot follow` : isHealing ? wait : save);
 }
 
 /** The newest snapshot that a majority has confirmed, and the time before which it holds every write. */

@@ -76,6 +76,7 @@ describe('recover run: a rewind and the runs before it, in a made-up journal', (
     assert.equal(new Set(['c1', second.confirm, third.confirm]).size, 3);
     assert.match(second.discarded.join(), /Every write since then is discarded/);
     assert.deepEqual(third.discarded, []);
+    assert.notEqual(confirm(journalOf(undefined, [], 'repair')).confirm, 'c1', 'an open run that is no rewind');
   });
 });
 
