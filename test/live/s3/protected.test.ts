@@ -173,6 +173,15 @@ describe('live: etcd in a protected bucket', function () {
     await destroyAndRestore(reader);
   });
 
+  it('ends at its start if its policy leaves out a folder of the log', async () => {
+    const policy = readPolicies()[2]!.replace('etcd/recent/', 'etcd/other/');
+    const words = ['snapshot', 'follow', cluster.directories[0]!, ...REPO, ...cluster.words, '--timeout', '1m'];
+    shipper = new RunningCli(words, await limitTo(minio, policy));
+    assert.equal(await shipper.ended, EXIT.refused);
+    assert.match(shipper.stderr, /recent\//);
+    assert.deepEqual(await listNames(openAsOwner(), 'snapshots'), []);
+  });
+
   it('is the same behind a gateway that refuses to replace or delete an object', async () => {
     const retained = retainObjects(gateway);
     const { pruner, reader, writer } = await issueKeys(gateway.url);

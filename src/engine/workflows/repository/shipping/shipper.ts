@@ -30,6 +30,7 @@ import {
   type ShipperState,
   transition,
 } from './states.ts';
+import { tryBucket } from './try-bucket.ts';
 
 export type ShipperOptions = Pick<SaveOptions, 'recipients' | 'overrides'>;
 
@@ -63,6 +64,7 @@ export class Shipper {
   /** The last segments that it has encrypted, as they were before. */
   readonly plain = new PlainSegments();
   private problem: Problem | null = null;
+  private hasTriedBucket = false;
 
   constructor(
     private readonly store: ObjectStore,
@@ -124,6 +126,8 @@ export class Shipper {
   }
 
   private async *resume({ source, member, state }: Round): AsyncGenerator<ShipperEvent> {
+    if (this.store.isBucket === true && !this.hasTriedBucket) await tryBucket(this.store);
+    this.hasTriedBucket = true;
     const catalog = await readCatalog(this.store);
     const end = findStoredEnd(catalog);
     if (end === null) return this.apply({ type: 'no-history', reason: 'first' });
