@@ -136,12 +136,15 @@ export function describeRewind(product: Product): void {
           await running.killGroup('SIGKILL');
         };
         await bed.client(['mkdir', 'first']);
-        await killAfter((await type(rewind, 0, 'first')).next[0]!, 'first', /"step-ended","step":"stop"/);
+        const begun = (await type(rewind, 0, 'first')).next[0]!;
+        await killAfter(begun, 'first', /"step-ended","step":"stop"/);
+        const doctor = await type(`raft-inspector doctor ${bed.hostFlags().join(' ')}`, 3);
+        assert.match(doctor.said, /The same command continues it/);
 
         const refused = await type(rewind.replace(/ --before \S+/, ''), 2, 'colleague');
         assert.deepEqual(refused.next[0]?.split(' ').sort(), rewind.split(' ').sort(), refused.said);
         assert.match((await type(bare, 0, 'colleague')).said, /does not rewind it. This one does: .* --before /);
-        await killAfter((await type(refused.next[0]!, 0, 'colleague')).next[0]!, 'colleague', /"verified"/);
+        await killAfter(begun, 'colleague', /"verified"/);
 
         const other = await type(
           rewind.replace(/--before \S+/, `--until ${(await type(bare, 0, 'first')).data.rewind?.index}`),

@@ -55,3 +55,6 @@ export const CHANGE_RECORD = z.object({
   files: z.record(z.string(), z.string()),
 });
 export type ChangeRecord = z.infer<typeof CHANGE_RECORD>;
+
+/** The argument in the record of a recovery that takes its cluster back to a point. */
+export const REWIND = 'rewind';

@@ -3,7 +3,7 @@ import { isOvertaken } from '../../cluster/changes.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
-import { CHANGE_KINDS, type ChangeKind, type ChangeRecord } from '../../model/change-record.ts';
+import { CHANGE_KINDS, type ChangeKind, type ChangeRecord, REWIND } from '../../model/change-record.ts';
 import { command, type Command, type ConnectionFlags, formatCommand } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -106,6 +106,8 @@ function continuation(record: ChangeRecord, { places }: Records, connection: Con
   const [first, second, third] = record.args;
   if (record.command === 'upgrade abort') return command('upgrade abort', [], { 'roll-back': true, ...connection });
   if (record.kind === 'upgrade') return 'plan' in record.files ? command('upgrade run', [], connection) : null;
+  // Without its flags, a rewind would only start the servers again.
+  if (record.kind !== 'member' && first === REWIND) return null;
   if (record.kind !== 'member') {
     const { lab: _lab, ...hosts } = connection;
     const hasHosts = connection.container !== undefined || places.some(({ isPrivate }) => isPrivate !== true);

@@ -34,6 +34,8 @@ export interface JoinOptions {
 export interface Joined {
   /** The number of segments that were joined. */
   count: number;
+  /** The segments that were removed, because a joined object holds them. */
+  readonly removed: { objects: number; bytes: number };
   /** Where the next call can begin: the first entry of the last joined object that was listed. */
   lastFrom: LogIndex;
   /** They stay as they are, and so do the segments of their group. */
@@ -49,7 +51,13 @@ export interface Joined {
  */
 export async function joinSegments(store: ObjectStore, history: string, options: JoinOptions = {}): Promise<Joined> {
   const { from = { lasting: 0, recent: 0 }, groupSize = JOINED_SEGMENTS, isWanted, mayRemove = true } = options;
-  const result: Joined = { count: 0, lastFrom: from.lasting, damaged: [], removalFailure: null };
+  const result: Joined = {
+    count: 0,
+    removed: { objects: 0, bytes: 0 },
+    lastFrom: from.lasting,
+    damaged: [],
+    removalFailure: null,
+  };
   let group: Segment[] = [];
   let joined: { readonly segment: Segment; readonly covered: Segment[] } | undefined;
   const isCovered = ({ first, tip }: Segment): boolean =>
@@ -65,7 +73,9 @@ export async function joinSegments(store: ObjectStore, history: string, options:
     if ((await unlessDamaged(readStored(store, joined.segment))) === null) return;
     const names = joined.covered.map(({ name }) => name);
     const removal = await resultOrError(removeAll(store, names));
-    if (removal instanceof InspectorError) result.removalFailure = removal;
+    if (removal instanceof InspectorError) return void (result.removalFailure = removal);
+    result.removed.objects += names.length;
+    result.removed.bytes += joined.covered.reduce((sum, { bytes }) => sum + bytes, 0);
   };
 
   for await (const segment of listEverySegment(store, history, from)) {

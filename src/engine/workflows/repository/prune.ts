@@ -75,6 +75,8 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     if (keepsVersions) findings.push(VERSIONS_KEPT);
     const tidied = await tidyUp(store, catalog, plan, cleared);
     joined = tidied.joined;
+    removed.objects += tidied.objects;
+    removed.bytes += tidied.bytes;
     await unlessFailed(recordDamage(store, { damaged: tidied.damaged }));
   } else for await (const _ of counted(listGarbage(store, expired, cleared)));
 
@@ -128,15 +130,18 @@ async function keepFindable(store: ObjectStore, history: string, firstNeeded: nu
 
 /** Does what a shipper leaves undone if it may not delete. None of it is needed for a restore. */
 async function tidyUp(store: ObjectStore, catalog: Catalog, { kept }: PrunePlan, cleared: Cleared | null) {
-  const result = { joined: 0, damaged: [] as DamagedObject[] };
+  const result = { joined: 0, objects: 0, bytes: 0, damaged: [] as DamagedObject[] };
   // A version that knows only format 1 takes joined segments for missing ones.
   const mayJoin = (await findOlderShipper(store, catalog.contents.records)) === null;
   for (const history of new Set(Array.from(kept.keys(), (backup) => backup.history))) {
     if (history === null || !mayJoin) continue;
     const from = { lasting: 0, recent: firstRecent(cleared, history) };
     const joined = await unlessFailed(joinSegments(store, history, { from }));
-    result.joined += joined?.count ?? 0;
-    result.damaged.push(...(joined?.damaged ?? []));
+    if (joined === null) continue;
+    result.joined += joined.count;
+    result.objects += joined.removed.objects;
+    result.bytes += joined.removed.bytes;
+    result.damaged.push(...joined.damaged);
   }
   await unlessFailed(removeOldLeases(store));
   if (store.isBucket === true) await unlessFailed(recordCleared(store, catalog, cleared));

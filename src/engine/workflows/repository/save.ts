@@ -249,6 +249,6 @@ function describeRefusal({ refusedAt, foundIndex, index }: Refusal): RefusedErro
   return new RefusedError(
     'other-cluster',
     `the cluster seems to have started again without its data: at ${showTime(refusedAt)} it was at entry ${foundIndex}, and the repository reaches entry ${index}`,
-    'Restore it from the repository. When its present data is what you want to back up, run snapshot save --repo once with --override other-cluster',
+    'Restore it from the repository, unless it was rewound on purpose. When its present data is what you want to back up, run snapshot save --repo once with --override other-cluster',
   );
 }

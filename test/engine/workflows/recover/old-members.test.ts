@@ -80,6 +80,7 @@ describe('the steps on the host of a former member', () => {
     // The exceptions remove the tool's own copies, and never the data of a member.
     assert.deepEqual(wiping, [
       'engine/operations/rehearse/new-program.ts',
+      'engine/operations/rehearse/replay-on-host.ts',
       'engine/workflows/recover/run/stored-values.ts',
     ]);
   });

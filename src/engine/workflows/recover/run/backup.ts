@@ -159,9 +159,13 @@ export function describeRestoreCourse(
     ...describeNeeds(replay?.base.snapshot ?? snapshot),
     ...findings.filter((each) => !causes.includes(each)).map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
+    ...(isChosen ? [SHIPPER_AFTER_REWIND] : []),
   ];
   return { effect, loss: { verdict, lines: [line, state, ...gap, ...causes.map(describeFinding)] }, risks };
 }
+
+const SHIPPER_AFTER_REWIND =
+  'Afterwards, check the backup with doctor --repo. If the rewind discards more than half of all writes, a shipper takes the cluster for an empty one, until you run snapshot save --repo once with --override other-cluster.';
 
 interface RestoreEnd {
   readonly effect: string;

@@ -32,6 +32,7 @@ export type JournalEntry =
       readonly snapshot?: { readonly path: string; readonly digest: string } | null;
       /** What was given to `--repo`. */
       readonly repo?: string | undefined;
+      readonly hasIdentity?: boolean;
       readonly target?: RestoreTarget | undefined;
       /** The change ids of earlier rebuilds and rejoins that their hosts do not show, and that no longer count. */
       readonly dropped?: readonly string[];

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { flagsOfTargets } from '../../../sites/containers/transport.ts';
 import type { Host } from '../../../sites/host.ts';
-import { type Command, command } from '../../../model/command.ts';
+import { type Command, command, placeholder } from '../../../model/command.ts';
 import { makeDirectories } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { unwritableError } from '../../../operations/steps/unwritable.ts';
@@ -100,10 +100,13 @@ export function hostFlagsOfRun(journal: RunJournal, targets?: readonly string[])
 /** The command that previews the rest of an unfinished run, or finishes its undo. */
 export function continueRunCommand(journal: RunJournal): Command {
   if (journal.isUndoing) return undoRunCommand(journal.caseDir);
-  const { repo, target, replace = [] } = journal.binding ?? {};
+  const { repo, hasIdentity, target, replace = [] } = journal.binding ?? {};
   // Once a host has the restored data, the run needs the repository no more.
   const isNeeded = target !== undefined && journal.sinceRebuild('rebuilt').length === 0;
-  const rewind = isNeeded ? { repo, ...target, replace: replace.length === 0 ? [] : [replace.join(',')] } : {};
+  const identity = hasIdentity === true ? placeholder('file') : undefined;
+  const rewind = isNeeded
+    ? { repo, identity, ...target, replace: replace.length === 0 ? [] : [replace.join(',')] }
+    : {};
   return command('recover run', [], { ...hostFlagsOfRun(journal), ...rewind, case: journal.caseDir });
 }
 

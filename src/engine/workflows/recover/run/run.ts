@@ -38,7 +38,7 @@ import { describeLeftRewind, judgeRepetition, refuseOtherTarget } from './rewind
 import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
 import { onReachable, type Survey, type SurveyedHost, surveyHosts } from './survey.ts';
-import { targetOf } from './target.ts';
+import { isRewind, targetOf } from './target.ts';
 
 export type { RunOptions };
 
@@ -116,7 +116,8 @@ class Run {
     const begun = this.runCase.journal.rebuild;
     const isHealthy = !hasWork && first.course.situation === 'healthy';
     const pods = isHealthy ? await awaitReadyPods(first.survey, false) : undefined;
-    if (isConfirmed && isRebuild && this.runCase.promisesNoLoss) throw hostsChanged(first.course);
+    if (isConfirmed && isRebuild && this.runCase.promisesNoLoss && !isRewind(this.options))
+      throw hostsChanged(first.course);
     if (!isFinal && hasWork) this.runCase.promisesNoLoss = !isRebuild;
     // The case stays free while the operator reads the preview.
     if (!isFinal) this.runCase.close();
@@ -309,6 +310,7 @@ class Run {
       replace: options.replace ?? [],
       snapshot: this.backup.snapshot && identifySnapshot(this.backup.snapshot),
       repo: options.repo,
+      hasIdentity: options.identity !== undefined,
       target: targetOf(options),
       dropped: [...runCase.dropped],
       earlierLoss: this.earlierLoss ?? undefined,

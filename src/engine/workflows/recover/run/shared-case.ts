@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { DriftError, UsageError } from '../../../errors.ts';
+import { REWIND } from '../../../model/change-record.ts';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 import type { Intent } from '../../../operations/change/change.ts';
 import type { Records } from '../../../operations/change/records.ts';
@@ -14,6 +15,7 @@ import { type JournalLine, RUN_JOURNAL, RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import { incidentReport } from './report.ts';
 import { findRunCases, RunCase, unusedCase } from './run-case.ts';
+import { describePoint } from './target.ts';
 
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
 const HOST_FIELDS = ['host', 'source', 'running', 'replace'];
@@ -42,6 +44,7 @@ export function describeRun(journal: RunJournal, members: readonly string[] = []
     kind: 'recovery',
     command: 'recover run',
     id: first?.runId ?? '',
+    args: describePoint(journal.binding?.target) === null ? [] : [REWIND],
     intent: summary,
     members,
     voters: voters.wanted,

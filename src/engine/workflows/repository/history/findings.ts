@@ -46,7 +46,7 @@ export function listFindings(facts: Facts): Finding[] {
             'warn',
             `backups stopped at ${showTime(refusal.refusedAt)}, because the cluster seemed to have started again without its data`,
             {
-              fix: 'Restore it. When its data is what you want to back up, run snapshot save --repo once with --override other-cluster',
+              fix: 'Restore it, unless it was rewound on purpose. When its data is what you want to back up, run snapshot save --repo once with --override other-cluster',
             },
           ),
         ]),
