@@ -30,6 +30,8 @@ export function previewCourse(
   options: RunOptions,
 ): Omit<RunReport, 'startedAt'> {
   const earlier = journal.isOpen ? journal.all('confirmed').map(({ preview }) => preview) : [];
+  // A rewind has its own word, also within a run that began as something else.
+  const wordGiver = earlier.find(({ rewind }) => rewind !== undefined) ?? earlier[0];
   const rows = listHosts(course, survey, options);
   const order = options.hosts.map(({ name }) => name);
   // An even number of names means that one host takes the place of another.
@@ -43,7 +45,7 @@ export function previewCourse(
     situation: course.situation,
     summary: course.summary,
     // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
-    confirm: earlier[0]?.confirm ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
+    confirm: wordGiver?.confirm ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
     product: survey.hosts[0]?.server.product.name ?? '',
     fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
