@@ -30,8 +30,6 @@ export function previewCourse(
   options: RunOptions,
 ): Omit<RunReport, 'startedAt'> {
   const earlier = journal.isOpen ? journal.all('confirmed').map(({ preview }) => preview) : [];
-  // A rewind has its own word, also within a run that began as something else.
-  const wordGiver = earlier.find(({ rewind }) => rewind !== undefined) ?? earlier[0];
   const rows = listHosts(course, survey, options);
   const order = options.hosts.map(({ name }) => name);
   // An even number of names means that one host takes the place of another.
@@ -44,8 +42,7 @@ export function previewCourse(
     state: 'preview',
     situation: course.situation,
     summary: course.summary,
-    // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
-    confirm: wordGiver?.confirm ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
+    confirm: findEarlierWord(earlier) ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
     product: survey.hosts[0]?.server.product.name ?? '',
     fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
@@ -73,6 +70,14 @@ export function previewCourse(
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
   };
+}
+
+/**
+ * A rebuild changes the cluster id, and the same command must be able to continue afterwards. A rewind has its own
+ * word, also within a run that began as something else.
+ */
+function findEarlierWord(earlier: readonly Pick<RunReport, 'rewind' | 'confirm'>[]): string | undefined {
+  return (earlier.find(({ rewind }) => rewind !== undefined) ?? earlier[0])?.confirm;
 }
 
 /** A run that is continued has the state that was confirmed. */
