@@ -10,6 +10,14 @@ const ENGINES = ['etcd', 'consul', 'nomad', 'vault'] as const;
 /** A Vault token, or an unseal key in base64. A report also holds the hash of its own style. */
 const VAULT_SECRET = /\bhvs\.|(?<!sha256-)[\w+/]{43}=/;
 
+/** Each needs the address of the practice cluster, and that of Vault needs its token too. */
+const OWN_CHECKS = {
+  etcd: { address: 'ETCDCTL_ENDPOINTS', check: 'ETCDCTL_API=3 etcdctl member list' },
+  consul: { address: 'CONSUL_HTTP_ADDR', check: '"$CONSUL_BINARY" operator raft list-peers' },
+  nomad: { address: 'NOMAD_ADDR', check: '"$NOMAD_BINARY" operator raft list-peers' },
+  vault: { address: 'VAULT_ADDR', check: '"$VAULT_BINARY" operator raft list-peers' },
+};
+
 describe('live: practice drills on real servers', function () {
   this.timeout(300_000);
   const drills = new DrillRuns();
@@ -23,7 +31,10 @@ describe('live: practice drills on real servers', function () {
       if ('missing' in found) skipWithout(context, found.missing);
       else drills.env[`${engine.toUpperCase()}_BINARY`] = found.binary;
     }
-    const { code, record, results } = await drills.run(scenario, { engine });
+    const { address, check } = OWN_CHECKS[engine];
+    // Nothing listens there, so a check that inherited this address would fail.
+    drills.env[address] = 'http://127.0.0.1:1';
+    const { code, record, results } = await drills.run(scenario, { engine, checks: [check] });
     assert.deepEqual([code, record.verdict, record.problem, record.engine], [0, 'pass', null, engine]);
     assert.ok(record.rpo.acknowledged > 0 && record.rtoMs !== null && record.rtoMs > 0);
     // Vault shows neither the index of a write nor the state of a standby, and the drill must not claim otherwise.

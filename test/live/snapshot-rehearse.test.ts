@@ -288,6 +288,14 @@ describe('live: rehearsals of Vault', function () {
     assert.match(data.detail, /stayed sealed, so nothing was decrypted, read or written/);
   });
 
+  it('gives the token of --token-file to a check', () => {
+    fs.writeFileSync(inRoot('check-token'), token);
+    const read = client('kv/canary', '{ headers: { "X-Vault-Token": process.env.VAULT_TOKEN } }');
+    const words = ['night.snap', ...binary, ...unseal(key), '--token-file', inRoot('check-token'), '--check', read];
+    const { code, shown } = rehearse(words, { VAULT_TOKEN: 'that of another cluster' });
+    assert.equal(code, 0, shown);
+  });
+
   it('goes all the way with keys and a token, stores neither, and reaches no audit device', async () => {
     const [audited, before] = [fs.readFileSync(inRoot('logs/audit.log')), connections];
     const read = client('kv/canary', '{ headers: { "X-Vault-Token": process.env.VAULT_TOKEN } }');

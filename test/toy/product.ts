@@ -9,6 +9,7 @@ export const product: Product = {
   client: {
     localEndpoint: null,
     variables: {},
+    pointAt: () => ({}),
     endpointForms: [],
     usesPeerAddress: true,
     needsMutualTls: false,

@@ -107,6 +107,11 @@ export interface ClientConventions {
   /** Where a default installation serves clients on its own host, or null if there is no default. */
   readonly localEndpoint: string | null;
   readonly variables: ClientVariables;
+  /**
+   * The variables that lead the product's own client to local servers without TLS, whatever the operator's shell has set.
+   * @param token Without one, that of the shell stays.
+   */
+  pointAt(urls: readonly string[], token: string | null): Record<string, string>;
   /** The forms of an endpoint that are accepted besides `host:port` and `http(s)://host:port`. */
   readonly endpointForms: readonly ('url-without-port' | 'unix-socket')[];
   /** True if a member serves clients at the address where the other members reach it. */

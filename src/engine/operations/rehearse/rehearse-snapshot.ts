@@ -271,7 +271,7 @@ class SnapshotSubject implements Subject {
   }
 
   private async check(copy: RestoredCopy, running: RunningCopy, rules: BackupRules): Promise<string> {
-    const { cluster, server, variables, checkWrite } = running;
+    const { cluster, server, checkWrite } = running;
     const options = callOptions(copy);
     const checks = await (
       this.isStateKnown
@@ -282,7 +282,7 @@ class SnapshotSubject implements Subject {
     if (cluster.alarms !== undefined)
       checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => options)));
     for (const command of this.options.checks ?? [])
-      checks.push(await operatorCheck(command, { ...options, endpoints: server.endpoints, env: variables }));
+      checks.push(await operatorCheck(command, { ...options, endpoints: server.endpoints, env: running.variables }));
     this.rehearsal.addChecks(checks);
     return this.rehearsal.countChecks();
   }

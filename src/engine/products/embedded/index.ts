@@ -52,6 +52,7 @@ const product: Product = {
   client: {
     localEndpoint: null,
     variables: {},
+    pointAt: () => ({}),
     endpointForms: [],
     usesPeerAddress: true,
     needsMutualTls: true,

@@ -6,6 +6,7 @@ import { hostRehearsal } from './host-rehearsal.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
 import { readListener } from './listener.ts';
+import { pointEtcdctlAt } from './point-client.ts';
 
 const store: Store = {
   name: 'etcd',
@@ -76,6 +77,7 @@ const product: Product = {
       password: 'ETCDCTL_PASSWORD',
       discovery: 'ETCDCTL_DISCOVERY_SRV',
     },
+    pointAt: pointEtcdctlAt,
     endpointForms: ['unix-socket'],
     usesPeerAddress: false,
     needsMutualTls: false,

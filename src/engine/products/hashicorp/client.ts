@@ -2,10 +2,28 @@ import type { ClientConventions, ClientVariables } from '../../live/client-conve
 import { readListener } from './listener.ts';
 import type { HashicorpKind } from './live/api.ts';
 
+const POINT_AT: Readonly<Record<HashicorpKind, ClientConventions['pointAt']>> = {
+  consul: ([url = ''], token) => ({
+    CONSUL_HTTP_ADDR: url,
+    CONSUL_HTTP_SSL: 'false',
+    ...(token !== null && { CONSUL_HTTP_TOKEN: token, CONSUL_HTTP_TOKEN_FILE: '' }),
+  }),
+  nomad: ([url = ''], token) => ({ NOMAD_ADDR: url, NOMAD_REGION: '', ...(token !== null && { NOMAD_TOKEN: token }) }),
+  vault([url = ''], token) {
+    // The clients prefer the address of an agent or a proxy, which could lead to the real cluster.
+    const bypassed = { AGENT_ADDR: '', PROXY_ADDR: '', HTTP_PROXY: '', NAMESPACE: '' };
+    const variables = Object.entries({ ADDR: url, ...bypassed, ...(token !== null && { TOKEN: token }) });
+    return Object.fromEntries(
+      ['VAULT', 'BAO'].flatMap((prefix) => variables.map(([name, value]) => [`${prefix}_${name}`, value])),
+    );
+  },
+};
+
 function conventions(kind: HashicorpKind, localEndpoint: string, variables: ClientVariables): ClientConventions {
   return {
     localEndpoint,
     variables,
+    pointAt: POINT_AT[kind],
     // These servers often have a host name of their own, behind the default port of the scheme.
     endpointForms: ['url-without-port'],
     usesPeerAddress: false,

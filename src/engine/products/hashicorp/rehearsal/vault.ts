@@ -40,6 +40,7 @@ import { OPENBAO_ROOT_KEY, SealSettings } from '../snapshot/vault-seal.ts';
 import { findVault, type FoundVault, readSealStatus, type SealStatus, startVault } from '../vault-server.ts';
 import { call, CallFailedError, LoneCluster } from './lone-server.ts';
 import { SetDigest } from './records.ts';
+import { client as conventions } from '../client.ts';
 
 const STATE_FILE = 'vault.db';
 /** Several people may have to be fetched to unseal a server. */
@@ -121,13 +122,14 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
   });
   const [url = ''] = server.endpoints;
   const status = await readSealStatus(url, readyMs);
-  const variables = clientVariables(url);
   const program = found.title === 'OpenBao' ? 'bao' : 'vault';
   return {
     server,
     cluster: new LoneVault(url, directory),
     isolation,
-    variables,
+    get variables() {
+      return conventions.vault.pointAt([url], copy.token?.('vault') ?? null);
+    },
     seal: {
       check: checkSeal(status),
       async unseal() {
@@ -136,23 +138,18 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
             'it stayed sealed, so nothing was decrypted, read or written. To rehearse that too, add --unseal-command',
           );
         refuseUnisolated(isolation, isConfined, copy.overrides ?? []);
-        await giveKeys(copy, server, variables, `${program} operator unseal -address=${url}`);
+        await giveKeys(
+          copy,
+          server,
+          conventions.vault.pointAt([url], null),
+          `${program} operator unseal -address=${url}`,
+        );
         await awaitActive(server, readyMs);
         return 'it is unsealed and active';
       },
     },
     checkWrite: (options) => withToken('write', copy, url, options, checkWrite),
   };
-}
-
-/** The clients prefer the address of an agent or a proxy, which could lead to the real cluster. */
-function clientVariables(url: string): Record<string, string> {
-  const variables = { ADDR: url, AGENT_ADDR: '', PROXY_ADDR: '', HTTP_PROXY: '', NAMESPACE: '' };
-  return Object.fromEntries(
-    ['VAULT', 'BAO'].flatMap((prefix) =>
-      Object.entries(variables).map(([name, value]) => [`${prefix}_${name}`, value]),
-    ),
-  );
 }
 
 function checkSeal(status: SealStatus | null): CheckLine {

@@ -28,7 +28,6 @@ interface Server extends DrillMember {
 export class ServerStage extends DrillStage {
   readonly kind: ClusterKind = this.file.engine;
   readonly flags = {};
-  readonly environment = {};
   readonly world = { ...REAL_WORLD, askOthers: askOthersWith(NO_CREDENTIALS) };
   private readonly product = productNamed(this.kind);
   private servers: Server[] = [];
@@ -38,6 +37,11 @@ export class ServerStage extends DrillStage {
 
   get software(): string {
     return this.opened?.software ?? this.product.title;
+  }
+
+  get environment(): Record<string, string> {
+    const { endpoints, token = null } = this.connection();
+    return this.product.client.pointAt(endpoints, token);
   }
 
   connection(): Connection {
