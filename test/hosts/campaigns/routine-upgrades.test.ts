@@ -35,7 +35,9 @@ describe('hosts: routine work around upgrades of etcd', function () {
   });
 
   it('counts a hook that reboots its host', async () => {
-    const hook = `'touch reboot-$RAFT_INSPECTOR_HOST; ssh -o ServerAliveInterval=1 $RAFT_INSPECTOR_HOST sleep 600'`;
+    // A host that rebooted before the login would not cut the command off.
+    const askWhenConnected = '-o PermitLocalCommand=yes -o "LocalCommand=touch reboot-%n"';
+    const hook = `'ssh ${askWhenConnected} -o ServerAliveInterval=1 $RAFT_INSPECTOR_HOST sleep 600'`;
     const planned = await tool(
       `upgrade plan --to ${await versionIn(bed(), 'old')} -o reboot.yaml --hook-restart ${hook}`,
     );
