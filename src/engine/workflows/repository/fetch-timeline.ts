@@ -35,7 +35,7 @@ export interface StoredSnapshot {
   discard(): void;
 }
 
-export interface FetchedTimeline extends FetchedBackup {
+export interface FetchedTimeline extends Omit<FetchedBackup, 'damage'> {
   readonly timeline: number;
   /** The id under which the cluster was last known. */
   readonly clusterId: string | null;
@@ -93,7 +93,6 @@ export async function fetchTimeline(location: string, options: FetchOptions): Pr
     complete: { index: newest.lastIndex, atMs: newest.lastMs },
     knownEnd: timeline.end,
     findings,
-    damage: [],
     timeline: timeline.number,
     clusterId: findClusterId(timeline),
     later: waiting.map((backup) => download.defer(backup)),
