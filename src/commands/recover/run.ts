@@ -53,7 +53,7 @@ A restore also replays the log after the snapshot, from the hosts that still hav
 An etcd log is applied by the etcd of this machine, or else by that of a host. The logs of hosts that --replace names are
 left out. Restored data has the users and tokens of the backup, so your credentials are checked against it first.
 
-With --repo, --before or --until rewinds the cluster to that point, whatever the hosts hold, and discards every later
+With --repo and either --before or --until, it rewinds the cluster, ignoring the hosts' data, and discards every later
 write. A cluster that serves is rewound only if --replace names every host.
 
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are

@@ -48,7 +48,7 @@ is removed afterwards. The result goes into the drill history, so drill history 
 due.
 
 With --repo, it restores the newest state of a backup repository, log included. The attempt and any damage that it finds
-are added to the repository's history, if you may write there. --before, --until and --timeline choose another state,
+are added to the repository's history, if you have write access. --before, --until and --timeline choose another state,
 which then does not count as a proof of the newest one.
 
 etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows

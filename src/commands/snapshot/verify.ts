@@ -36,7 +36,7 @@ contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>. Otherwise the t
 because a copied file looks newer than it is. --require-recorded-age makes that an error (exit 3).
 
 With --repo, it reads every snapshot and the whole log of a backup repository. The attempt and any damage that it finds
-are added to the repository's history, if you may write there. A running shipper then replaces what is damaged.
+are added to the repository's history, if you have write access. After damage, a running shipper takes a new snapshot.
 
 Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, or if its
 encryption key is missing.`;
