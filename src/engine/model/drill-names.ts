@@ -17,6 +17,8 @@ export function isGrowPhase(name: string): boolean {
   return name.startsWith(GROW);
 }
 
+/** The scenario that restores the operator's own backup. */
+export const RESTORE_DRILL = 'restore';
 /** The scenario under which `snapshot rehearse` appears in the history. */
 export const SNAPSHOT_REHEARSAL = 'snapshot-rehearsal';
 /** The same for `snapshot verify`, which only the history of a repository has. */

@@ -10,6 +10,8 @@ const stretch = { fromMs: time, toMs: time };
 const objective = z.object({
   name: z.enum(['rtoMs', 'rpoMs', 'rpoLost', 'rpoDuplicated', 'electionMs', 'failureRatePercent', 'replicaLag']),
   limit: z.number(),
+  /** Set if the operator did not set the limit. Records up to 0.4.0 do not say. */
+  isDefault: z.literal(true).optional(),
   /** Null: it could not be measured, and the objective is missed. */
   measured: z.number().nullable(),
   ok: z.boolean(),
@@ -100,6 +102,26 @@ const event = z.object({
 });
 export type ReportEvent = z.output<typeof event>;
 
+/** What a restore drill has restored, and where. A fact is null if the drill ended before it was known. */
+const restore = z.object({
+  /** What was given to `--repo` or `--snapshot`. */
+  source: z.string(),
+  /** `sha256` is that of the file as it is stored. */
+  snapshot: z.object({ path: z.string(), bytes: count, sha256: z.string(), takenAt: maybeText }).nullable(),
+  /** Whether it is the newest state, one that the operator named, or one that the seed drew. */
+  point: z.enum(['latest', 'given', 'drawn']),
+  /** The last entry of the copy, the time of that state, and how many entries of the log were replayed to reach it. */
+  reached: z.object({ index: count.nullable(), time: maybeText, replayed: count }).nullable(),
+  /** The number of keys in the copy, if the product tells it. */
+  keys: count.nullable(),
+  /** `local` is one server on the operator's machine. `hosts` of the record has the details. */
+  place: z.object({ kind: z.enum(['hosts', 'statefulset', 'containers', 'local']), names: z.array(z.string()) }),
+  cut: z.object({ isProven: z.boolean(), detail: z.string(), allowed: z.array(z.string()) }).nullable(),
+  /** `isDone` means that no data of the backup is left on the targets. */
+  cleanUp: z.object({ isDone: z.boolean(), detail: z.string() }),
+});
+export type DrillRestore = z.output<typeof restore>;
+
 /** The check that no member of the operator's own cluster was left down. */
 export const STARTED_AGAIN = 'every member was started again';
 
@@ -133,6 +155,8 @@ export const drillRecordSchema = z.object({
   cluster: z.object({ id: z.string(), command: z.string() }).nullable().default(null),
   /** Set for the rehearsal of a snapshot. `cluster` then holds its label and its command. */
   backup: z.object({ path: z.string(), bytes: count, takenAt: maybeText }).optional(),
+  /** Set for a restore drill. `cluster` then holds a label for the source, and the command. */
+  restore: restore.optional(),
   /** Set for the rehearsal of a point or a timeline that the operator chose. It says nothing about the newest state. */
   isChosenPoint: z.boolean().optional(),
   electionMs: z.number().nullable(),

@@ -1,4 +1,5 @@
 // The registry of platforms. A workflow finds and changes a server through these functions, whatever it runs on.
+import type { Cut } from './cut/cut.ts';
 import type { Host } from './host.ts';
 import type { Transport } from './transport.ts';
 import { BUILT_IN_TRANSPORTS, registerTransport, transportOf } from './transports.ts';
@@ -31,6 +32,8 @@ export interface Platform extends Transport {
   ) => Promise<string[]>;
   /** Brings back the settings from before a change. It does nothing if the change is unknown. */
   readonly undoSettingsChange: (server: HostServer, changeId: string) => Promise<string[]>;
+  /** Loads the way in which a restore drill cuts its servers off. */
+  readonly loadCut: () => Promise<Cut>;
 }
 
 /** For a machine whose shell outlives the server, and which keeps the settings in files: units, static pods and scripts. */
@@ -38,6 +41,7 @@ export const SERVERS_ON_LINUX: Omit<Platform, keyof Transport> = {
   findServer: linuxHost.findServer,
   changeSettings: settingsFiles.changeSettings,
   undoSettingsChange: settingsFiles.undoSettingsChange,
+  loadCut: async () => (await import('./cut/host-cut.ts')).HOST_CUT,
 };
 
 const BUILT_IN: Record<keyof typeof BUILT_IN_TRANSPORTS, Platform> = {
@@ -46,8 +50,18 @@ const BUILT_IN: Record<keyof typeof BUILT_IN_TRANSPORTS, Platform> = {
     ...SERVERS_ON_LINUX,
     findServer: (host, hints) => findServerOrContainer(linuxHost.findServer, host, hints),
   },
-  kubernetes: { ...BUILT_IN_TRANSPORTS.kubernetes, ...SERVERS_ON_LINUX, findServer: findServerInPod },
-  containers: { ...BUILT_IN_TRANSPORTS.containers, ...SERVERS_ON_LINUX, findServer: findServerInContainer },
+  kubernetes: {
+    ...BUILT_IN_TRANSPORTS.kubernetes,
+    ...SERVERS_ON_LINUX,
+    findServer: findServerInPod,
+    loadCut: async () => (await import('./kubernetes/cut.ts')).POD_CUT,
+  },
+  containers: {
+    ...BUILT_IN_TRANSPORTS.containers,
+    ...SERVERS_ON_LINUX,
+    findServer: findServerInContainer,
+    loadCut: async () => (await import('./containers/cut.ts')).CONTAINER_CUT,
+  },
 };
 
 const platforms = new Map(Object.values(BUILT_IN).map((platform) => [platform.scheme, platform]));
