@@ -8,6 +8,7 @@ import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { ServerHints } from '../../../sites/servers/find-server.ts';
 import type { Change } from '../../../operations/change/change.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
+import type { RunBackup } from './backup.ts';
 
 export interface RunOptions {
   readonly hosts: readonly Host[];
@@ -63,6 +64,12 @@ export interface RunOptions {
   readonly isConfirmed?: boolean;
   /** Set if the run is a part of another change, whose lock it shares. It then continues no run of another operator. */
   readonly within?: Change;
+  /** Set for a restore drill, which has its own record on the hosts, and takes every change back itself. */
+  readonly drill?: {
+    /** The ids of all changes on the hosts begin with it. */
+    readonly runId: string;
+    readonly backup: RunBackup;
+  };
   /** Receives what goes wrong with the lock or the record, and does not stop the run. */
   readonly onWarning?: ((text: string) => void) | undefined;
   /** Called when a step begins, with `endedAt` null, and when it ends. */
