@@ -18,9 +18,20 @@ import { PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/workflows/drill/page.ts';
-import type { DrillRecord } from '../../engine/model/drill-record.ts';
-import { SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../engine/model/drill-names.ts';
-import { command, type Command, type CommandFlags, commandText, placeholder } from '../../engine/model/command.ts';
+import type { DrillRecord, DrillRestore } from '../../engine/model/drill-record.ts';
+import { RESTORE_DRILL, SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../engine/model/drill-names.ts';
+import {
+  command,
+  type Command,
+  type CommandFlags,
+  commandText,
+  flagWords,
+  formatCommand,
+  placeholder,
+  PROGRAM,
+  shellCommand,
+  type Word,
+} from '../../engine/model/command.ts';
 
 /** The fields of a record that the list of runs includes. */
 const RUN_FIELDS = [
@@ -149,12 +160,22 @@ as snapshot-verification, which is due only if --scenario names it.`;
 async function readRepository(repo: string) {
   const { openRepository } = await import('../../engine/workflows/repository/open.ts');
   const { readRepositoryHistory } = await import('../../engine/workflows/drill/repository-history.ts');
-  return readRepositoryHistory(await openRepository(repo), (kind, isEncrypted) => {
+  return readRepositoryHistory(await openRepository(repo), ({ kind, content }, isEncrypted) => {
     const flags = { repo, identity: isEncrypted ? placeholder('file') : undefined };
+    if (kind === 'drill') return formatCommand(repeatRestore(flags, content?.place));
     return kind === 'rehearsal'
       ? commandText('snapshot rehearse', [], flags)
       : commandText('snapshot verify', [], flags);
   });
+}
+
+/** The repository does not keep the operator's checks. */
+function repeatRestore(flags: Record<string, Word | undefined>, place: DrillRestore['place'] | undefined): Command {
+  const flag = { hosts: 'host', statefulset: 'statefulset', containers: 'container', local: null }[
+    place?.kind ?? 'hosts'
+  ];
+  const targets = flag === null ? {} : { [flag]: place?.names.join(',') || placeholder('spares') };
+  return shellCommand(PROGRAM, 'drill', 'run', RESTORE_DRILL, ...flagWords({ ...flags, ...targets }));
 }
 
 function toListedRun(record: DrillRecord): ListedRun {

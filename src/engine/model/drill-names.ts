@@ -5,6 +5,8 @@ export const NO_SERVICE = 'no service';
 export const NO_REDUNDANCY = 'no redundancy';
 export const IN_DOUBT_CHECK = 'writes in doubt are explained';
 export const FINISHED_CHECK = 'the drill ran to its end';
+/** The name of a check of the operator's is this, and then its command. */
+export const OWN_CHECK_PREFIX = 'own check: ';
 
 const GROW = 'grow ';
 

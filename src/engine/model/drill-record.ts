@@ -78,7 +78,7 @@ export type DrillStep = z.output<typeof step>;
 const maybeText = z.string().nullable();
 
 /** A machine or member that took part. A fact that is not known is null. */
-const host = z.object({
+export const reportHostSchema = z.object({
   host: maybeText,
   member: maybeText,
   address: maybeText,
@@ -89,10 +89,10 @@ const host = z.object({
   /** Its part in the recovery or the drill. */
   role: maybeText,
 });
-export type ReportHost = z.output<typeof host>;
+export type ReportHost = z.output<typeof reportHostSchema>;
 
 /** A step that the tool took by itself. */
-const event = z.object({
+export const reportEventSchema = z.object({
   at: moment,
   durationMs: time.nullable(),
   host: maybeText,
@@ -100,10 +100,10 @@ const event = z.object({
   status: z.enum(['done', 'skipped', 'failed', 'interrupted']),
   detail: z.string(),
 });
-export type ReportEvent = z.output<typeof event>;
+export type ReportEvent = z.output<typeof reportEventSchema>;
 
 /** What a restore drill has restored, and where. A fact is null if the drill ended before it was known. */
-const restore = z.object({
+export const restoreSchema = z.object({
   /** What was given to `--repo` or `--snapshot`. */
   source: z.string(),
   /** `sha256` is that of the file as it is stored. */
@@ -120,7 +120,7 @@ const restore = z.object({
   /** `isDone` means that no data of the backup is left on the targets. */
   cleanUp: z.object({ isDone: z.boolean(), detail: z.string() }),
 });
-export type DrillRestore = z.output<typeof restore>;
+export type DrillRestore = z.output<typeof restoreSchema>;
 
 /** The check that no member of the operator's own cluster was left down. */
 export const STARTED_AGAIN = 'every member was started again';
@@ -156,7 +156,7 @@ export const drillRecordSchema = z.object({
   /** Set for the rehearsal of a snapshot. `cluster` then holds its label and its command. */
   backup: z.object({ path: z.string(), bytes: count, takenAt: maybeText }).optional(),
   /** Set for a restore drill. `cluster` then holds a label for the source, and the command. */
-  restore: restore.optional(),
+  restore: restoreSchema.optional(),
   /** Set for the rehearsal of a point or a timeline that the operator chose. It says nothing about the newest state. */
   isChosenPoint: z.boolean().optional(),
   electionMs: z.number().nullable(),
@@ -166,9 +166,9 @@ export const drillRecordSchema = z.object({
    */
   leaderLoss: z.enum(['graceful', 'command']).optional(),
   /** The members of the operator's own cluster. */
-  hosts: z.array(host).optional(),
+  hosts: z.array(reportHostSchema).optional(),
   /** What was done on the hosts. */
-  events: z.array(event).optional(),
+  events: z.array(reportEventSchema).optional(),
   /** Share of client operations that failed while the service should have been up, in percent. */
   failureRatePercent: z.number().nullable(),
   /** Entries the slowest member lagged at the end. */

@@ -44,6 +44,18 @@ export function missedWords({ name, measured, limit }: DrillObjective, leaderLos
   return `${found}; the limit is ${objectiveValue(name, limit)}`;
 }
 
+/** Says which objectives were missed, and how many were met. */
+export function describeObjectives(
+  objectives: readonly DrillObjective[],
+  leaderLoss?: DrillRecord['leaderLoss'],
+): string {
+  const missed = objectives.filter((objective) => !objective.ok);
+  const others = objectives.length - missed.length;
+  if (missed.length === 0) return `All ${others} objectives were met.`;
+  const met = others === 0 ? [] : [`The other ${others} ${others === 1 ? 'was' : 'were'} met.`];
+  return [...missed.map((objective) => `${missedWords(objective, leaderLoss)}.`), ...met].join(' ');
+}
+
 /** `RTO`, `RPO lost`. A change of leader is called an election only if the old leader could not hand over. */
 export function objectiveTitle(name: DrillObjective['name'], leaderLoss?: DrillRecord['leaderLoss']): string {
   if (name === 'electionMs' && leaderLoss !== undefined)

@@ -4,6 +4,7 @@ import { UsageError, CorruptDataError, UnreadableError } from '../../errors.ts';
 import { writeNewFile } from '../../operations/install/case/case-directory.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { type DrillRecord, drillRecordSchema } from '../../model/drill-record.ts';
+import { RESTORE_DRILL } from '../../model/drill-names.ts';
 import { isSameDrill } from './page.ts';
 import { readTextFile } from '../../system/text-file.ts';
 
@@ -273,17 +274,19 @@ export function summarizeHistory(
 ): DrillSummary[] {
   const kinds = new Map<string, DrillRecord[]>();
   for (const record of records) {
-    const key = `${record.scenario} ${record.engine} ${record.nodes} ${record.cluster?.id ?? ''}`;
+    // A backup needs its drill only once, on however many spares.
+    const size = record.scenario === RESTORE_DRILL ? 0 : record.nodes;
+    const key = `${record.scenario} ${record.engine} ${size} ${record.cluster?.id ?? ''}`;
     kinds.set(key, [...(kinds.get(key) ?? []), record]);
   }
   return [...kinds.values()].flatMap((runs) => {
-    const last = runs.findLast((run) => run.isChosenPoint !== true) ?? runs.at(-1);
+    const last = runs.findLast(countsForDueDate) ?? runs.at(-1);
     if (last === undefined) return [];
-    const decided = runs.filter((run) => run.verdict !== 'could-not-run' && run.isChosenPoint !== true);
+    const decided = runs.filter((run) => run.verdict !== 'could-not-run' && countsForDueDate(run));
     // A run that a wrong clock dated in the future would postpone the next one by as much.
     const good = decided.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
     // An earlier backup that passed is no comfort when the latest one is no good.
-    const isBadBackup = last.backup !== undefined && decided.at(-1)?.verdict === 'fail';
+    const isBadBackup = (last.backup ?? last.restore) !== undefined && decided.at(-1)?.verdict === 'fail';
     const counts = good !== undefined && !isBadBackup && !outdated.has(good.drillId);
     const dueAt = counts ? Date.parse(good.startedAt) + maxAgeMs : null;
     const rtos = runs.slice(-TREND_RUNS).flatMap((run) => (run.rtoMs === null ? [] : [run.rtoMs]));
@@ -304,6 +307,11 @@ export function summarizeHistory(
       regressions: findRegressions(last, records),
     };
   });
+}
+
+/** A rehearsal is there to prove the newest state. A restore drill practises the procedure, with whatever point. */
+function countsForDueDate({ isChosenPoint, scenario }: DrillRecord): boolean {
+  return isChosenPoint !== true || scenario === RESTORE_DRILL;
 }
 
 /** Whether a run is dated further in the future than clocks usually differ. */

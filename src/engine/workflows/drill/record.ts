@@ -14,7 +14,7 @@ import { FINISHED_CHECK } from '../../model/drill-names.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { counted } from '../../model/measure-words.ts';
-import { missedWords } from '../../report/words.ts';
+import { describeObjectives, missedWords } from '../../report/words.ts';
 import { runSync } from '../../system/process.ts';
 import { orElse } from '../../system/or-else.ts';
 import { operatorName } from '../../operations/steps/operator.ts';
@@ -318,12 +318,4 @@ function writeStatement(
     notTested,
   ];
   return [result.broken, result.done, proven, gaps.flat().join(' '), held];
-}
-
-function describeObjectives(objectives: readonly DrillObjective[], leaderLoss: DrillRecord['leaderLoss']): string {
-  const missed = objectives.filter((objective) => !objective.ok);
-  const others = objectives.length - missed.length;
-  if (missed.length === 0) return `All ${others} objectives were met.`;
-  const met = others === 0 ? [] : [`The other ${others} ${others === 1 ? 'was' : 'were'} met.`];
-  return [...missed.map((objective) => `${missedWords(objective, leaderLoss)}.`), ...met].join(' ');
 }

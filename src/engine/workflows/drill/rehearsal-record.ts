@@ -1,4 +1,4 @@
-import { hash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import { FINISHED_CHECK, SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../model/drill-names.ts';
 import type { DrillRecord } from '../../model/drill-record.ts';
@@ -7,7 +7,14 @@ import { hideSecretsIn } from '../../model/secrets.ts';
 import type { SnapshotRehearsal } from '../../model/verify-report.ts';
 import { operatorName } from '../../operations/steps/operator.ts';
 import { listFacts } from '../../report/parts.ts';
-import { type Attempt, describeOutcome, endOf, type Outcome, startOf } from '../repository/attempts/attempt.ts';
+import {
+  type Attempt,
+  describeOutcome,
+  endOf,
+  idOfAttempt,
+  type Outcome,
+  startOf,
+} from '../repository/attempts/attempt.ts';
 
 export const DEFAULT_LABEL = 'backup';
 
@@ -24,6 +31,11 @@ export interface RehearsalRun {
   readonly label: string;
   /** The command that repeats the rehearsal. */
   readonly command: string;
+}
+
+export interface AttemptRun extends RehearsalRun {
+  readonly repository: string;
+  readonly engine: string;
 }
 
 /** What differs between the records of backups. */
@@ -43,11 +55,6 @@ interface BackupRun extends RehearsalRun, Pick<DrillRecord, 'drillId' | 'scenari
 /** The last rehearsal with this label. */
 function findLastRehearsal(past: readonly DrillRecord[], label: string): DrillRecord | undefined {
   return past.findLast(({ scenario, cluster }) => scenario === SNAPSHOT_REHEARSAL && cluster?.id === label);
-}
-
-/** An attempt has the same id in the repository and in a directory of past runs. */
-export function idOfAttempt(attempt: Attempt): string {
-  return `${new Date(startOf(attempt)).toISOString().slice(0, 10)}-${hash('sha256', attempt.id, 'hex').slice(0, 8)}`;
 }
 
 /**
@@ -102,10 +109,7 @@ export function recordOfFailure(
 }
 
 /** Turns an attempt in the history of a repository into a record. One without an end counts as killed. */
-export function recordOfAttempt(
-  attempt: Attempt,
-  { repository, ...run }: RehearsalRun & { readonly repository: string; readonly engine: string },
-): DrillRecord {
+export function recordOfAttempt(attempt: Attempt, { repository, ...run }: AttemptRun): DrillRecord {
   const { kind, mode, outcome } = attempt;
   const { tool = '', snapshot, restoreMs, phases = [], checks = [], server, host, operator } = attempt.content ?? {};
   const detail = `the ${kind} ${describeOutcome(attempt)}`;

@@ -2,14 +2,15 @@
 import type { DrillRecord } from '../../model/drill-record.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { showTime } from '../../model/measure-words.ts';
-import { type Attempt, describeOutcome, mayBeRunning, startOf } from '../repository/attempts/attempt.ts';
+import { type Attempt, describeOutcome, idOfAttempt, mayBeRunning, startOf } from '../repository/attempts/attempt.ts';
 import { findBasis, findChange } from '../repository/attempts/basis.ts';
 import { readAttempts } from '../repository/attempts/objects.ts';
 import { readCatalog, readExistingCatalog } from '../repository/catalog.ts';
 import type { ObjectStore } from '../repository/object-store.ts';
 import { listOlderAttempts } from '../repository/protection/proofs.ts';
 import { readTask } from '../repository/protection/tasks.ts';
-import { DEFAULT_LABEL, idOfAttempt, recordOfAttempt } from './rehearsal-record.ts';
+import { DEFAULT_LABEL, recordOfAttempt } from './rehearsal-record.ts';
+import { recordOfDrillAttempt } from './restore-attempt.ts';
 
 export interface RepositoryHistory {
   /** The oldest first. */
@@ -20,26 +21,27 @@ export interface RepositoryHistory {
 }
 
 /**
- * @param repeat Returns the command that makes another attempt of a kind.
+ * @param repeat Returns the command that makes another attempt like this one.
  * @throws {UnknownStoreError} If there is neither a backup nor an attempt.
  */
 export async function readRepositoryHistory(
   store: ObjectStore,
-  repeat: (kind: Attempt['kind'], isEncrypted: boolean) => string,
+  repeat: (attempt: Attempt, isEncrypted: boolean) => string,
 ): Promise<RepositoryHistory> {
-  const [catalog, task, rehearsals, verifications] = await Promise.all([
+  const [catalog, task, rehearsals, verifications, drills] = await Promise.all([
     readCatalog(store),
     readTask(store, 'rehearsal'),
     readAttempts(store, 'rehearsal'),
     readAttempts(store, 'verification'),
+    readAttempts(store, 'drill'),
   ]);
   const basis = await findBasis(catalog);
   const older = listOlderAttempts(task, catalog, basis).filter(({ id }) => !rehearsals.some((each) => each.id === id));
-  const all = [...rehearsals, ...older, ...verifications].sort((a, b) => startOf(a) - startOf(b));
+  const all = [...rehearsals, ...older, ...verifications, ...drills].sort((a, b) => startOf(a) - startOf(b));
   if (all.length === 0 && catalog.backups.length === 0) await readExistingCatalog(store);
   const running = all.filter((attempt) => mayBeRunning(attempt, catalog.nowMs));
   const ended = all.filter((attempt) => !running.includes(attempt));
-  const again = (kind: Attempt['kind']): string => repeat(kind, (basis?.recipients.length ?? 0) > 0);
+  const again = (attempt: Attempt): string => repeat(attempt, (basis?.recipients.length ?? 0) > 0);
 
   const proofs = ended.filter(
     ({ kind, mode, outcome }) => kind === 'rehearsal' && mode !== 'point' && outcome === 'passed',
@@ -49,22 +51,29 @@ export async function readRepositoryHistory(
   const findings = running.map((attempt) =>
     warnOf(attempt, 'drill-unfinished', `has not ended on ${attempt.content?.host}`, ''),
   );
-  for (const kind of ['rehearsal', 'verification'] as const) {
+  for (const kind of ['rehearsal', 'verification', 'drill'] as const) {
     const last = ended.findLast((attempt) => attempt.kind === kind);
     if (last?.outcome === 'begun' || last?.outcome === 'killed')
-      findings.push(warnOf(last, 'drill-unfinished', describeOutcome(last), again(kind)));
+      findings.push(warnOf(last, 'drill-unfinished', describeOutcome(last), again(last)));
   }
   if (lastProof !== undefined && changeOf(lastProof) !== null)
     findings.push(
-      warnOf(lastProof, 'drill-outdated', `does not count, because ${changeOf(lastProof)}`, again('rehearsal')),
+      warnOf(lastProof, 'drill-outdated', `does not count, because ${changeOf(lastProof)}`, again(lastProof)),
     );
 
   // A repository is of one cluster, also where an attempt has failed before it knew the product.
   const engine =
     catalog.backups[0]?.record.product ?? all.findLast(({ content }) => content?.product)?.content?.product;
   const run = { label: DEFAULT_LABEL, repository: store.location, engine: engine ?? 'unknown' };
+  // A killed drill belongs with those that have ended, or it would stay due as a drill of its own.
+  const usual = drills.find(({ content }) => content?.drill)?.content?.drill;
+  const toRecord = (attempt: Attempt): DrillRecord => {
+    const own = { ...run, command: again(attempt) };
+    if (attempt.kind !== 'drill') return recordOfAttempt(attempt, own);
+    return recordOfDrillAttempt(attempt, { ...own, label: usual?.label ?? run.label, nodes: usual?.nodes ?? 1 });
+  };
   return {
-    records: ended.map((attempt) => recordOfAttempt(attempt, { ...run, command: again(attempt.kind) })),
+    records: ended.map(toRecord),
     findings,
     outdated: new Set(proofs.filter((proof) => changeOf(proof) !== null).map(idOfAttempt)),
   };

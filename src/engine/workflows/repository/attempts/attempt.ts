@@ -1,14 +1,16 @@
-// A verification or a rehearsal in the history of a repository. docs/formats/repository-history.md describes the format.
+// A verification, rehearsal or drill in the history of a repository, as docs/formats/repository-history.md describes it.
+import { hash } from 'node:crypto';
 import os from 'node:os';
 import { z } from 'zod';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { isGone, markThisProcess, PROCESS_MARK } from '../process-mark.ts';
 import { nameByTime, timeInName } from '../record.ts';
 import { BASIS } from './basis.ts';
+import { DRILL_EVIDENCE, PLACE } from './drill-evidence.ts';
 
-export type AttemptKind = 'verification' | 'rehearsal';
+export type AttemptKind = 'verification' | 'rehearsal' | 'drill';
 
-/** `point` is the rehearsal of a state that the operator chose, which says nothing about the newest one. */
+/** `point` is the rehearsal or drill of a state that the operator chose, which says nothing about the newest one. */
 const MODES = ['scheduled', 'manual', 'point'] as const;
 
 /** If an attempt has several objects, the one whose outcome comes last here counts. */
@@ -19,7 +21,7 @@ export const OUTCOMES = [
   /** Something was lacking that is no fault of the backup, such as a key, a program or room. */
   'incomplete',
   'passed',
-  /** The backup was restored, and a check or an unseal key of the operator's own did not pass. */
+  /** The backup was restored, and a check, an unseal key or an objective of the operator's did not pass. */
   'check-failed',
   /** An object was damaged or missing. */
   'damaged',
@@ -33,11 +35,11 @@ export type Outcome = (typeof OUTCOMES)[number];
 export const ATTEMPT_LIMIT_MS = 6 * 3_600_000;
 
 const LAST_MS = 9_999_999_999_999;
-const NAME = /^history\/(verification|rehearsal)\/\d{13}-(\d{8}T\d{9}Z-[0-9a-f]{8})\.([a-z]+)\.([a-z-]+)\.json$/;
+const NAME = /^history\/(verification|rehearsal|drill)\/\d{13}-(\d{8}T\d{9}Z-[0-9a-f]{8})\.([a-z]+)\.([a-z-]+)\.json$/;
 
 const count = z.int().nonnegative();
 
-/** Who made an attempt. It is all that the object of its beginning holds. */
+/** Who made an attempt. The object of its beginning holds only this, and the `place` of a drill. */
 const ORIGIN = z.object({
   host: z.string(),
   operator: z.string(),
@@ -59,6 +61,9 @@ const EVIDENCE = z.object({
   checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable() })).optional(),
   /** What a verification has read. */
   read: z.object({ snapshots: count, segments: count, undecrypted: count }).optional(),
+  /** Where a drill restores the backup, and what only its report needs. */
+  place: PLACE.optional(),
+  drill: DRILL_EVIDENCE.optional(),
 });
 
 export const CONTENT = z.object({ ...ORIGIN.shape, ...EVIDENCE.partial().shape, endedAt: z.iso.datetime().optional() });
@@ -116,6 +121,11 @@ export function withEnding(begun: Attempt, { outcome, ...evidence }: Ending, end
 
 export function startOf({ id }: AttemptName): number {
   return timeInName(id);
+}
+
+/** An attempt has the same id in the repository and in a directory of past runs. */
+export function idOfAttempt(attempt: AttemptName): string {
+  return `${new Date(startOf(attempt)).toISOString().slice(0, 10)}-${hash('sha256', attempt.id, 'hex').slice(0, 8)}`;
 }
 
 export function endOf(attempt: Attempt): number {

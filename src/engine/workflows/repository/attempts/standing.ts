@@ -27,22 +27,37 @@ export interface Standing {
   passed: Attempt | null;
   /** How many were killed since the last verdict. */
   kills: number;
+  /** The newest restore drill that has failed since `passed`, for a reason that need not lie in the backup. */
+  failedDrill: Attempt | null;
 }
 
-/** @param older Attempts that are not in the history, the newest first. */
+/**
+ * The standing of the rehearsals includes the restore drills that say something about the backup.
+ * @param older Attempts that are not in the history, the newest first.
+ */
 export async function readStanding(
   store: ObjectStore,
   kind: AttemptKind,
   nowMs: number,
   older: readonly Attempt[] = [],
 ): Promise<Standing> {
-  const standing: Standing = { running: null, newest: null, last: null, verdict: null, passed: null, kills: 0 };
-  for await (const name of merge(listAttempts(store, kind), older)) {
+  const standing: Standing = {
+    running: null,
+    newest: null,
+    last: null,
+    verdict: null,
+    passed: null,
+    kills: 0,
+    failedDrill: null,
+  };
+  const others = kind === 'rehearsal' ? merge(listAttempts(store, 'drill'), older) : older;
+  for await (const name of merge(listAttempts(store, kind), others)) {
     if (name.mode === 'point' || isFuture(startOf(name), nowMs)) continue;
     let attempt = older.find((each) => each === name);
     const read = async (): Promise<Attempt> => (attempt ??= await readAttempt(store, name));
     const isRecent = name.outcome === 'begun' && nowMs - startOf(name) <= ATTEMPT_LIMIT_MS;
-    if (!isRecent || !mayBeRunning(await read(), nowMs)) await note(standing, name, read);
+    if (name.kind === 'drill') await noteDrill(standing, name, read);
+    else if (!isRecent || !mayBeRunning(await read(), nowMs)) await note(standing, name, read);
     else if (standing.verdict === null) standing.running ??= await read();
     if (standing.passed !== null) break;
   }
@@ -58,12 +73,27 @@ async function note(standing: Standing, { mode, outcome }: AttemptName, read: ()
   if (standing.verdict === null && (outcome === 'begun' || outcome === 'killed')) standing.kills += 1;
 }
 
-async function* merge(listed: AsyncIterable<AttemptName>, older: readonly Attempt[]): AsyncGenerator<AttemptName> {
-  let left = older;
-  for await (const name of listed) {
-    yield* left.filter(({ id }) => id > name.id);
-    left = left.filter(({ id }) => id < name.id);
-    yield name;
+/** A drill can also fail on its spares, so only a pass and damage are verdicts on the backup. */
+async function noteDrill(standing: Standing, name: AttemptName, read: () => Promise<Attempt>): Promise<void> {
+  if (name.outcome === 'passed' || name.outcome === 'damaged') await note(standing, name, read);
+  else if (VERDICTS.includes(name.outcome)) standing.failedDrill ??= await read();
+}
+
+/** Joins two lists that begin with the newest attempt. One that is in both is taken from the first. */
+async function* merge(
+  first: AsyncIterable<AttemptName>,
+  second: AsyncGenerator<AttemptName> | readonly AttemptName[],
+): AsyncGenerator<AttemptName> {
+  const others = Symbol.asyncIterator in second ? second : second.values();
+  try {
+    let other = await others.next();
+    for await (const name of first) {
+      for (; !other.done && other.value.id >= name.id; other = await others.next())
+        if (other.value.id !== name.id) yield other.value;
+      yield name;
+    }
+    for (; !other.done; other = await others.next()) yield other.value;
+  } finally {
+    await others.return?.(undefined);
   }
-  yield* left;
 }

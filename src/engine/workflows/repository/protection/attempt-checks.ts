@@ -20,8 +20,14 @@ interface Context {
 }
 
 export function checkProof(proofs: Proofs, context: Context): DoctorCheck {
+  const { failedDrill } = proofs;
   const check = judgeProofs(proofs, context);
-  return { ...check, detail: [check.detail, ...listAsides(proofs)].join('. ') };
+  const drills = failedDrill
+    ? [`The restore drill, ${describeStart(failedDrill)}, ${describeOutcome(failedDrill)}`]
+    : [];
+  const detail = [check.detail, ...listAsides(proofs), ...drills].join('. ');
+  if (failedDrill === null || check.ok !== true) return { ...check, detail };
+  return warning(check.name, detail, 'Remove the cause, and run the drill again');
 }
 
 function judgeProofs(proofs: Proofs, { everyMs, isWeak, nowMs }: Context): DoctorCheck {
@@ -44,7 +50,7 @@ function judgeProofs(proofs: Proofs, { everyMs, isWeak, nowMs }: Context): Docto
 }
 
 function judgeFailure(failure: Attempt, proven: string, isWeak: boolean): DoctorCheck {
-  const detail = `the last rehearsal ${describeBriefly(failure)}; ${proven}`;
+  const detail = `the last ${failure.kind} ${describeBriefly(failure)}; ${proven}`;
   if (failure.outcome === 'check-failed')
     return warning('restore', detail, `Check the command and the keys that it was given. ${REHEARSE}`);
   if (failure.outcome !== 'damaged') return wrong('restore', detail, REHEARSE);
