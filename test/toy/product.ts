@@ -9,7 +9,6 @@ export const product: Product = {
   client: {
     localEndpoint: null,
     variables: {},
-    pointAt: () => ({}),
     endpointForms: [],
     usesPeerAddress: true,
     needsMutualTls: false,

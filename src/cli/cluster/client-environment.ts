@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import type { ClusterKind } from '../../engine/live/cluster.ts';
+import { readClientVariable } from '../../engine/live/point-client.ts';
 import { productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import { UsageError, UnreadableError, InspectorError } from '../../engine/errors.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
@@ -94,12 +95,8 @@ export type ClientEnvironment = Readonly<ReturnType<typeof clientEnvironment>>;
 
 export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv) {
   const names = productNamed(kind).client.variables;
-  const { fork, login } = names;
-  const read = (name: string | undefined): string | null => {
-    if (name === undefined) return null;
-    const forked = fork === undefined ? undefined : env[name.replace(fork.replaces, fork.prefix)];
-    return (forked ?? env[name]) || null;
-  };
+  const { login } = names;
+  const read = (name: string | undefined): string | null => readClientVariable(names, name, env);
   const caText = read(names.caText);
   return {
     endpoints: read(names.endpoints?.find((name) => read(name) !== null)),

@@ -162,6 +162,7 @@ async function planAndRun<T>(
     list,
     rows: plan.hosts.map(({ service: _service, ...row }) => row),
     endpoints: plan.hosts.flatMap(({ address }) => address ?? []),
+    connect: () => options.access.connection(hosts.servers),
     command: formatCommand(withFlags(request.command, { execute: true })),
     recoverCommand: formatCommand(withFlags(request.recoverCommand, executeFlags(clusterId, true))),
   };

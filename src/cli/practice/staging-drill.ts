@@ -119,7 +119,9 @@ async function planAndRun<T>(
       const record = change.record(records, describeDrill(runId, scenario.name, list));
       const control = new DrillHooks({ cluster, list, endpoints, hooks, onStop }, journal, change.gate);
       const rows = control.describeMembers();
-      const own = { control, plan, runId, list, rows, endpoints, command: request.command, recoverCommand: null };
+      const connect = () => Promise.resolve(opened.reached);
+      const commands = { command: request.command, recoverCommand: null };
+      const own = { control, plan, runId, list, rows, endpoints, connect, ...commands };
       const run = (staging: OwnCluster): Promise<T> => work({ ...source, file: { ...source.file, seed } }, staging);
       return withOwnCluster(own, openRoutes, run).finally(() => record.end(journal.unfinished() !== null));
     },

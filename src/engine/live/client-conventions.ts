@@ -11,8 +11,16 @@ export const DETECT_MS = 1500;
 
 /** The names of the environment variables that a product's own command line client reads. */
 export interface ClientVariables {
-  /** The first of these that is set wins. */
+  /** The first of these that is set wins. The last is the usual one. */
   readonly endpoints?: readonly string[];
+  /** Set if the client takes one URL, and not a list. */
+  readonly takesOneEndpoint?: true;
+  /** Other variables that change where or how the client connects, such as a proxy. This tool does not read them. */
+  readonly detours?: readonly string[];
+  /** A boolean that keeps the client from following redirects. Only a product whose followers redirect has one. */
+  readonly noRedirects?: string;
+  /** Selects a part of a cluster that the servers which this tool starts do not have. */
+  readonly missingOnOwnServers?: string;
   /** The authority: a file, else the PEM text itself, else a directory of files. */
   readonly cacert?: string;
   readonly caText?: string;
@@ -107,11 +115,8 @@ export interface ClientConventions {
   /** Where a default installation serves clients on its own host, or null if there is no default. */
   readonly localEndpoint: string | null;
   readonly variables: ClientVariables;
-  /**
-   * The variables that lead the product's own client to local servers without TLS, whatever the operator's shell has set.
-   * @param token Without one, that of the shell stays.
-   */
-  pointAt(urls: readonly string[], token: string | null): Record<string, string>;
+  /** A script that lets a flag of the product's client win over its variable, if that client refuses to get both. */
+  readonly wrapper?: { readonly program: string; readScript(): string };
   /** The forms of an endpoint that are accepted besides `host:port` and `http(s)://host:port`. */
   readonly endpointForms: readonly ('url-without-port' | 'unix-socket')[];
   /** True if a member serves clients at the address where the other members reach it. */

@@ -115,10 +115,12 @@ export function runSync(
 }
 
 export interface ShellOptions {
-  /** Added to the environment of this process. */
-  readonly env?: Readonly<Record<string, string>>;
+  /** Added to the environment of this process. A variable that is undefined is removed. */
+  readonly env?: Readonly<Record<string, string | undefined>>;
   readonly cwd?: string | undefined;
   readonly timeoutMs: number;
+  /** The command is killed when this is aborted. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface ShellResult {
@@ -135,7 +137,7 @@ export interface ShellResult {
  * this process exits, so use it only for commands that are safe to interrupt.
  * @throws If the shell cannot be started.
  */
-export async function runShell(command: string, { env, cwd, timeoutMs }: ShellOptions): Promise<ShellResult> {
+export async function runShell(command: string, { env, cwd, timeoutMs, signal }: ShellOptions): Promise<ShellResult> {
   // The shell gets its own process group, because it does not pass signals on to its children.
   const child = spawn('/bin/sh', ['-c', command], {
     cwd,
@@ -153,6 +155,8 @@ export async function runShell(command: string, { env, cwd, timeoutMs }: ShellOp
     kill();
   }, timeoutMs);
   process.once('exit', kill);
+  signal?.addEventListener('abort', kill);
+  if (signal?.aborted) kill();
   try {
     const closed = new Promise((resolve) => child.once('close', resolve));
     await new Promise((resolve, reject) => child.once('exit', resolve).once('error', reject));
@@ -162,6 +166,7 @@ export async function runShell(command: string, { env, cwd, timeoutMs }: ShellOp
   } finally {
     clearTimeout(timer);
     process.off('exit', kill);
+    signal?.removeEventListener('abort', kill);
     child.stdout.destroy();
     child.stderr.destroy();
   }
@@ -180,7 +185,7 @@ export function startDetached(
   program: string,
   args: readonly string[],
   logFile: string,
-  { env, cwd }: Omit<ShellOptions, 'timeoutMs'> = {},
+  { env, cwd }: Pick<ShellOptions, 'env' | 'cwd'> = {},
 ): ChildProcess {
   const log = fs.openSync(logFile, 'a', 0o600);
   try {

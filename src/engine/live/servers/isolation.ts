@@ -110,7 +110,8 @@ function searchPath(): string[] {
   return [...(process.env['PATH'] ?? '').split(path.delimiter).filter(Boolean), ...SYSTEM_DIRECTORIES];
 }
 
-function locate(program: string): string | null {
+/** Finds a program in the PATH or in the directories of the system. */
+export function locateProgram(program: string): string | null {
   const candidates = program.includes('/') ? [program] : searchPath().map((directory) => path.join(directory, program));
   const isProgram = (file: string): boolean => fs.statSync(file).isFile() && (fs.statSync(file).mode & 0o111) !== 0;
   const found = candidates.find((file) => orElse(() => isProgram(file), false));
@@ -120,9 +121,9 @@ function locate(program: string): string | null {
 /** Tries as root, and then in a user namespace, which needs no privileges. Returns the reason if neither works. */
 async function findEntry(): Promise<Entry | string> {
   if (process.platform !== 'linux') return 'only Linux has them';
-  const unshare = locate('unshare');
+  const unshare = locateProgram('unshare');
   if (unshare === null) return 'unshare (util-linux) is not installed';
-  if (locate('ip') === null) return 'ip (iproute2) is not installed';
+  if (locateProgram('ip') === null) return 'ip (iproute2) is not installed';
   let problem = '';
   for (const rights of [...(process.getuid?.() === 0 ? [[]] : []), ['--user', '--map-root-user']]) {
     const entry = { unshare, flags: [...rights, '--net'], root: '', binds: [] };
@@ -142,7 +143,7 @@ function enter({ flags, root, binds }: Entry, command: readonly string[]): strin
  * found. The mounts exist only in the server's own mount namespace. Returns null if the program does not run in it.
  */
 async function confine(outer: Entry, scratch: string, { program, probe, paths }: Confinement) {
-  const located = locate(program);
+  const located = locateProgram(program);
   if (located === null) return null;
   const real = fs.realpathSync(located);
   const root = path.join(scratch, 'root');

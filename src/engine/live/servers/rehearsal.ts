@@ -66,8 +66,8 @@ export interface RunningCopy {
   readonly server: StartedServer;
   readonly cluster: LiveCluster;
   readonly isolation: Isolation;
-  /** Points the product's own client at this server. */
-  readonly variables: Readonly<Record<string, string>>;
+  /** Absent if the server asks its clients for none. */
+  readonly credentials?: Pick<Connection, 'user' | 'token'>;
   /** Null if the server serves as soon as it has started. */
   readonly seal: {
     /** What the server has shown while it is still sealed. */

@@ -37,9 +37,10 @@ import {
   type PreparedSubject,
   type Subject,
 } from './local-rehearsal.ts';
+import { withOperatorChecks } from './operator-checks.ts';
 import { SPARE_BYTES } from './rehearse.ts';
 import { failed, passed, unproven, type Verdict } from './verdict.ts';
-import { alarmsCheck, guarded, operatorCheck, writeCheck } from './verify.ts';
+import { alarmsCheck, guarded, writeCheck } from './verify.ts';
 import type { Replay } from '../replay/plan.ts';
 
 export interface SnapshotRehearsalOptions extends RehearsalServerOptions {
@@ -116,8 +117,10 @@ class SnapshotSubject implements Subject {
     const { rehearsal } = this;
     const snapshot = await rehearsal.phaseWithResult('verify', () => this.verify());
     const copy = await rehearsal.phaseWithResult('restore', () => this.restore(snapshot));
-    const driver = this.product?.server ?? null;
-    if (driver === null) throw new UnprovenError('this tool cannot start the program that wrote the snapshot');
+    const { product } = this;
+    const driver = product?.server ?? null;
+    if (product === null || driver === null)
+      throw new UnprovenError('this tool cannot start the program that wrote the snapshot');
     const rules = await driver.loadBackupRules();
     const before = await rules.prepare(copy);
     this.limits.push(...before.limits);
@@ -132,7 +135,7 @@ class SnapshotSubject implements Subject {
       },
       check: async (running) => {
         await this.options.whileServing?.(running);
-        await rehearsal.phase('check', () => this.check(copy, running, rules));
+        await rehearsal.phase('check', () => this.check(product, copy, running, rules));
         return this.judgeChecks(server.software);
       },
     };
@@ -270,7 +273,7 @@ class SnapshotSubject implements Subject {
     return entries === 0 || isAppliedBeforehand;
   }
 
-  private async check(copy: RestoredCopy, running: RunningCopy, rules: BackupRules): Promise<string> {
+  private async check(product: Product, copy: RestoredCopy, running: RunningCopy, rules: BackupRules): Promise<string> {
     const { cluster, server, checkWrite } = running;
     const options = callOptions(copy);
     const checks = await (
@@ -281,8 +284,13 @@ class SnapshotSubject implements Subject {
     checks.push(await guarded('write', () => checkWrite?.(options) ?? writeCheck('rehearsal', cluster, () => options)));
     if (cluster.alarms !== undefined)
       checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => options)));
-    for (const command of this.options.checks ?? [])
-      checks.push(await operatorCheck(command, { ...options, endpoints: server.endpoints, env: running.variables }));
+    const { checks: own = [] } = this.options;
+    if (own.length > 0) {
+      const connection = { endpoints: server.endpoints, clusterId: null, tls: null, ...running.credentials };
+      await withOperatorChecks({ product, connection }, async (runCheck) => {
+        for (const command of own) checks.push(await runCheck(command, options));
+      });
+    }
     this.rehearsal.addChecks(checks);
     return this.rehearsal.countChecks();
   }

@@ -11,7 +11,7 @@ import { type Clock, REAL_CLOCK, waitUntil } from '../../system/wait.ts';
 import { isPortOpen } from '../../live/probes.ts';
 import { unreadChecks } from '../../live/unread-endpoints.ts';
 import { hideSecrets } from '../../model/secrets.ts';
-import { runShell } from '../../system/process.ts';
+import { runShell, type ShellOptions } from '../../system/process.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 
 /** The state that a rehearsal ended with, before it wrote anything. */
@@ -172,30 +172,18 @@ function hostName(address: string): string {
 
 const SHOWN_CHARS = 300;
 
-export interface OperatorCheckOptions {
-  readonly timeoutMs: number;
-  /** Passed to the command in RAFT_INSPECTOR_ENDPOINTS. Absent if it reaches the cluster as the operator's shell does. */
-  readonly endpoints?: readonly string[];
-  /** Additional environment variables. */
-  readonly env?: Readonly<Record<string, string>>;
-  /** Set if the check is meant for the operator's real cluster, whose credentials may be in a profile. */
-  readonly keepsProfile?: boolean;
-}
-
-/** Runs an operator's own check in a shell. It passes if the command exits with 0 before the timeout. */
-export async function operatorCheck(
-  command: string,
-  { timeoutMs, endpoints, env, keepsProfile = false }: OperatorCheckOptions,
-): Promise<CheckLine> {
+/**
+ * Runs an operator's own check in a shell. It passes if the command exits with 0 before the timeout. It inherits the
+ * variables that name the real cluster, so drills and rehearsals use `withOperatorChecks`.
+ */
+export async function operatorCheck(command: string, options: ShellOptions): Promise<CheckLine> {
+  const { timeoutMs } = options;
   const result = (ok: boolean, outcome: string): CheckLine => ({
     name: 'check',
     ok,
     detail: `--check ${hideSecrets(command)}: ${outcome}`,
   });
-  // The hosts of a profile take precedence over the endpoints, and would lead the check to production.
-  const profile = keepsProfile ? {} : { RAFT_INSPECTOR_PROFILE: '' };
-  const variables = { ...env, ...profile, ...(endpoints && { RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') }) };
-  const ended = await runShell(command, { timeoutMs, env: variables }).catch((error: Error) => error);
+  const ended = await runShell(command, options).catch((error: Error) => error);
   if (ended instanceof Error) return result(false, ended.message);
   const { code, signal, timedOut, output } = ended;
   if (code === 0) return result(true, 'exit 0');
@@ -310,7 +298,7 @@ async function runOperatorChecks(plan: RecoveryPlan, options: CheckOptions): Pro
   const { endpoints, checks = [], checkTimeoutMs: timeoutMs = CHECK_MS } = options;
   const results: CheckLine[] = [];
   for (const command of [...plan.checks, ...checks])
-    results.push(await operatorCheck(command, { timeoutMs, endpoints, keepsProfile: true }));
+    results.push(await operatorCheck(command, { timeoutMs, env: { RAFT_INSPECTOR_ENDPOINTS: endpoints.join(',') } }));
   return results;
 }
 

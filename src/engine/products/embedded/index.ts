@@ -51,8 +51,12 @@ const product: Product = {
   forks: [],
   client: {
     localEndpoint: null,
-    variables: {},
-    pointAt: () => ({}),
+    variables: {
+      cacert: 'RAFT_INSPECTOR_CACERT',
+      cert: 'RAFT_INSPECTOR_CERT',
+      key: 'RAFT_INSPECTOR_KEY',
+      token: 'RAFT_INSPECTOR_TOKEN',
+    },
     endpointForms: [],
     usesPeerAddress: true,
     needsMutualTls: true,

@@ -79,7 +79,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
       const dial = (): string => `127.0.0.1:${server.port}`;
       const cluster = await openNativeCluster({ endpoints: server.endpoints, clusterId, tls: null, dial });
       const checkWrite = machineModule === undefined ? null : (options: CallOptions) => checkAnswer(cluster, options);
-      return { server, cluster, isolation, variables: {}, seal: null, checkWrite };
+      return { server, cluster, isolation, seal: null, checkWrite };
     },
   };
 }

@@ -6,7 +6,7 @@ import { hostRehearsal } from './host-rehearsal.ts';
 import { productRecovery, storeRecovery } from './recovery.ts';
 import { host } from './host.ts';
 import { readListener } from './listener.ts';
-import { pointEtcdctlAt } from './point-client.ts';
+import { shellScript } from '../../system/shell-script.ts';
 
 const store: Store = {
   name: 'etcd',
@@ -76,8 +76,9 @@ const product: Product = {
       user: 'ETCDCTL_USER',
       password: 'ETCDCTL_PASSWORD',
       discovery: 'ETCDCTL_DISCOVERY_SRV',
+      detours: ['ENDPOINT', 'PEERS', 'DISCOVERY_SRV_NAME', 'INSECURE_TRANSPORT'].map((name) => `ETCDCTL_${name}`),
     },
-    pointAt: pointEtcdctlAt,
+    wrapper: { program: 'etcdctl', readScript: () => shellScript('products/etcd/shell/etcdctl.sh') },
     endpointForms: ['unix-socket'],
     usesPeerAddress: false,
     needsMutualTls: false,

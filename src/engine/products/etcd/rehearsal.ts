@@ -7,7 +7,6 @@ import { majorMinor, parseVersion } from '../../model/version.ts';
 import { etcdReader } from './disk/reader.ts';
 import { openEtcdCluster } from './live/etcd-cluster.ts';
 import { findEtcd, startEtcd } from './server.ts';
-import { pointEtcdctlAt } from './point-client.ts';
 
 const GIB = 1024 ** 3;
 /** etcd's own default. */
@@ -58,9 +57,8 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
       const { endpoints, peerUrl } = server;
       // The addresses in the data belong to the real hosts, so only this endpoint is used.
       const connection = { endpoints, clusterId: null, tls: null, onlyEndpoints: true, peerUrl, user };
-      const variables = pointEtcdctlAt([server.clientUrl]);
       const cluster = await openEtcdCluster(connection);
-      return { server, cluster, isolation, variables, seal: null, checkWrite: null };
+      return { server, cluster, isolation, credentials: { user }, seal: null, checkWrite: null };
     },
   };
 }

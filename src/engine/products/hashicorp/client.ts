@@ -2,28 +2,10 @@ import type { ClientConventions, ClientVariables } from '../../live/client-conve
 import { readListener } from './listener.ts';
 import type { HashicorpKind } from './live/api.ts';
 
-const POINT_AT: Readonly<Record<HashicorpKind, ClientConventions['pointAt']>> = {
-  consul: ([url = ''], token) => ({
-    CONSUL_HTTP_ADDR: url,
-    CONSUL_HTTP_SSL: 'false',
-    ...(token !== null && { CONSUL_HTTP_TOKEN: token, CONSUL_HTTP_TOKEN_FILE: '' }),
-  }),
-  nomad: ([url = ''], token) => ({ NOMAD_ADDR: url, NOMAD_REGION: '', ...(token !== null && { NOMAD_TOKEN: token }) }),
-  vault([url = ''], token) {
-    // The clients prefer the address of an agent or a proxy, which could lead to the real cluster.
-    const bypassed = { AGENT_ADDR: '', PROXY_ADDR: '', HTTP_PROXY: '', NAMESPACE: '' };
-    const variables = Object.entries({ ADDR: url, ...bypassed, ...(token !== null && { TOKEN: token }) });
-    return Object.fromEntries(
-      ['VAULT', 'BAO'].flatMap((prefix) => variables.map(([name, value]) => [`${prefix}_${name}`, value])),
-    );
-  },
-};
-
 function conventions(kind: HashicorpKind, localEndpoint: string, variables: ClientVariables): ClientConventions {
   return {
     localEndpoint,
-    variables,
-    pointAt: POINT_AT[kind],
+    variables: { ...variables, takesOneEndpoint: true },
     // These servers often have a host name of their own, behind the default port of the scheme.
     endpointForms: ['url-without-port'],
     usesPeerAddress: false,
@@ -41,6 +23,7 @@ function conventions(kind: HashicorpKind, localEndpoint: string, variables: Clie
 export const client: Readonly<Record<HashicorpKind, ClientConventions>> = {
   consul: conventions('consul', 'http://127.0.0.1:8500', {
     endpoints: ['CONSUL_HTTP_ADDR'],
+    detours: ['CONSUL_GRPC_ADDR'],
     cacert: 'CONSUL_CACERT',
     caDirectory: 'CONSUL_CAPATH',
     cert: 'CONSUL_CLIENT_CERT',
@@ -68,6 +51,9 @@ export const client: Readonly<Record<HashicorpKind, ClientConventions>> = {
   vault: conventions('vault', 'https://127.0.0.1:8200', {
     // Vault's own client prefers the address of an agent.
     endpoints: ['VAULT_AGENT_ADDR', 'VAULT_ADDR'],
+    detours: ['VAULT_PROXY_ADDR', 'VAULT_HTTP_PROXY', 'VAULT_SRV_LOOKUP'],
+    noRedirects: 'VAULT_DISABLE_REDIRECTS',
+    missingOnOwnServers: 'VAULT_NAMESPACE',
     cacert: 'VAULT_CACERT',
     caText: 'VAULT_CACERT_BYTES',
     caDirectory: 'VAULT_CAPATH',

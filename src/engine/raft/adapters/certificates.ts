@@ -1,7 +1,7 @@
 import { createPrivateKey, type KeyObject, webcrypto, X509Certificate } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
+import { loadX509 } from '../../system/x509.ts';
 import { formatIdentityUri, type Identity } from './grpc/credentials.ts';
-import { provideMetadataReflection } from './metadata-reflection.ts';
 
 /** A certificate and its private key, as PEM. The caller must write the key atomically and with mode 0600. */
 export interface IssuedCertificate {
@@ -21,19 +21,9 @@ const CURVE = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** The library needs its metadata polyfill first and takes 100 ms to load, so it is loaded on demand. */
-async function library(): Promise<typeof X509> {
-  provideMetadataReflection();
-  const loaded: { default?: unknown } = await import('@peculiar/x509');
-  // In the bundle a CommonJS package that is imported lazily has its names under `default` only.
-  const x509 = (loaded.default ?? loaded) as typeof X509;
-  x509.cryptoProvider.set(webcrypto);
-  return x509;
-}
-
 /** A self-signed authority for one cluster: it signs leaves only (path length 0). */
 export async function makeAuthority(name: string, validity: Validity = {}): Promise<IssuedCertificate> {
-  const x509 = await library();
+  const x509 = await loadX509();
   const keys = await newKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serialNumber(),
@@ -80,7 +70,7 @@ export async function reissueMember(
   { clusterId, memberId }: { clusterId: string; memberId: string },
   issuer: { authorities: string; authorityKey: string },
 ): Promise<string | null> {
-  const x509 = await library();
+  const x509 = await loadX509();
   const blocks = (pem: string): string[] =>
     pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   const [leaf = '', ...chain] = blocks(present);
@@ -138,7 +128,7 @@ async function issue(
   validity: Validity,
 ): Promise<IssuedCertificate> {
   const uri = formatIdentityUri(identity);
-  const x509 = await library();
+  const x509 = await loadX509();
   const parent = new x509.X509Certificate(authority.certificatePem);
   const signingKey = await webcrypto.subtle.importKey(
     'pkcs8',

@@ -1,4 +1,5 @@
-import { operatorCheck } from '../../operations/rehearse/verify.ts';
+import { withOperatorChecks } from '../../operations/rehearse/operator-checks.ts';
+import { productNamed } from '../../products/index.ts';
 import type { MemberState } from '../../live/servers/driver.ts';
 import { parseHistory } from '../histories/history.ts';
 import { checkBySearch } from '../histories/search-check.ts';
@@ -37,16 +38,22 @@ export async function finish(stage: ClusterStage, beyondReach: ReadonlySet<strin
     checkAudit(stage, result, beyondReach);
     checkLinearizable(stage, beyondReach);
   }
-  const endpoints = stage.endpoints();
-  for (const command of stage.file.checks) {
-    const { ok, detail } = await recorder.step(
-      command,
-      () => operatorCheck(command, { timeoutMs: OWN_CHECK_MS, endpoints, env: stage.environment }),
-      (check) => (check.ok === true ? 0 : 3),
-    );
-    recorder.check(`own check: ${command}`, ok, detail);
-  }
+  if (stage.file.checks.length > 0) await runOwnChecks(stage);
   return { audit: result, replicaLag };
+}
+
+async function runOwnChecks(stage: ClusterStage): Promise<void> {
+  const { recorder } = stage;
+  await withOperatorChecks({ product: productNamed(stage.kind), ...(await stage.checkTarget()) }, async (runCheck) => {
+    for (const command of stage.file.checks) {
+      const { ok, detail } = await recorder.step(
+        command,
+        () => runCheck(command, { timeoutMs: OWN_CHECK_MS }),
+        (check) => (check.ok === true ? 0 : 3),
+      );
+      recorder.check(`own check: ${command}`, ok, detail);
+    }
+  });
 }
 
 /** How many entries the slowest member is behind under load. Null if a member does not report it. */

@@ -44,7 +44,7 @@ export async function verifyMember(
   for (const command of checkCommands) {
     run.progress(`checking ${name}`);
     const env = hookVariables(plan, { id, name, version: plan.from }, run.hosts);
-    const { ok, detail } = await operatorCheck(command, { timeoutMs: run.restartMs, env, keepsProfile: true });
+    const { ok, detail } = await operatorCheck(command, { timeoutMs: run.restartMs, env });
     if (ok === true) continue;
     await upgraded.check();
     throw noteFault(run, { member: id, cause: 'check' }, `after the restart of ${name}, ${detail}`, 'Remove the cause');
@@ -70,7 +70,7 @@ export async function checkFinished(
     for (const command of commands) {
       const name = nameOf(list, member.id);
       const env = hookVariables({ from: to, to }, { ...member, name });
-      const { ok, detail } = await operatorCheck(command, { timeoutMs, env, keepsProfile: true });
+      const { ok, detail } = await operatorCheck(command, { timeoutMs, env });
       if (ok !== true)
         throw new CheckFailedError(`all members run ${to}, and for ${name}, ${detail}`, 'Remove the cause');
     }

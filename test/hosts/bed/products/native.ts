@@ -11,7 +11,7 @@ const SETTINGS = '/etc/raft-member/member.yaml';
 const STATE_DIR = '/var/lib/raft-member';
 const DATA_DIR = `${STATE_DIR}/data`;
 
-/** The embedded engine has no variables for its certificates, so the laptop's user has this profile. */
+/** The laptop's user names the certificates in this profile. */
 const PROFILE = 'staging';
 
 function settingsOf(bed: Bed, n: number): string {

@@ -16,7 +16,6 @@ import { APIS } from '../live/api.ts';
 import { isUuid } from '../recover/own-server.ts';
 import { agentCluster } from './lone-server.ts';
 import { type ComparedRecord, compareRecords, isSet } from './records.ts';
-import { client as conventions } from '../client.ts';
 
 /** The gossip state lists the other nodes, and the agent's own services and checks name addresses to probe. */
 const NAMES_ADDRESSES = ['serf', 'services', 'checks', 'proxy', 'auto-config.json'];
@@ -60,8 +59,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         launch,
       });
       const [url = ''] = server.endpoints;
-      const variables = conventions.consul.pointAt([url], null);
-      return { server, cluster: agentCluster('consul', url), isolation, variables, seal: null, checkWrite: null };
+      return { server, cluster: agentCluster('consul', url), isolation, seal: null, checkWrite: null };
     },
   };
 }

@@ -23,7 +23,6 @@ import { findNomad, startNomad } from '../nomad-server.ts';
 import { isUuid } from '../recover/own-server.ts';
 import { agentCluster, call } from './lone-server.ts';
 import { type ComparedRecord, compareRecords, isSet } from './records.ts';
-import { client as conventions } from '../client.ts';
 
 /** What Nomad logs when it gives up on root keys that only an external service can unwrap. */
 const KEYRING_LOCKED = /keyring is not ready|decrypt(?:ing)? (?:the )?(?:root )?key|no such KMS provider/i;
@@ -65,7 +64,6 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         server,
         cluster: agentCluster('nomad', url),
         isolation,
-        variables: conventions.nomad.pointAt([url], null),
         seal: null,
         checkWrite: (options) => checkWrite(url, options),
       };

@@ -6,6 +6,7 @@ import { CorruptDataError, UnreachableError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { ProtobufReader } from '../../../formats/protobuf.ts';
 import type { CallOptions } from '../../../live/cluster.ts';
+import { pointClientAt, type VariableChanges } from '../../../live/point-client.ts';
 import { programMissing, type StartedServer, startTimeoutMs } from '../../../live/servers/child-server.ts';
 import { hasNetwork, isolate } from '../../../live/servers/isolation.ts';
 import {
@@ -127,8 +128,8 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
     server,
     cluster: new LoneVault(url, directory),
     isolation,
-    get variables() {
-      return conventions.vault.pointAt([url], copy.token?.('vault') ?? null);
+    get credentials() {
+      return { token: copy.token?.('vault') ?? null };
     },
     seal: {
       check: checkSeal(status),
@@ -141,7 +142,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
         await giveKeys(
           copy,
           server,
-          conventions.vault.pointAt([url], null),
+          pointClientAt(conventions.vault.variables, { endpoints: [url] }, process.env),
           `${program} operator unseal -address=${url}`,
         );
         await awaitActive(server, readyMs);
@@ -175,7 +176,7 @@ function refuseUnisolated({ kind }: Isolation, isConfined: boolean, overrides: r
 }
 
 /** The keys go from the operator's command straight to the server. Its output is dropped, because it may hold them. */
-async function giveKeys(copy: ServerCopy, server: StartedServer, env: Record<string, string>, byHand: string) {
+async function giveKeys(copy: ServerCopy, server: StartedServer, env: VariableChanges, byHand: string) {
   const { unsealCommand, askToUnseal, startMs: timeoutMs = KEYS_MS } = copy;
   const [url = ''] = server.endpoints;
   const isOver = async (): Promise<boolean> => server.hasEnded || (await readSealStatus(url))?.sealed === false;

@@ -20,6 +20,8 @@ const SHORTEST_ELECTION_MS = { fast: 150, calm: 1500 } as const;
 export abstract class DrillStage extends ClusterStage {
   /** The flags that select this cluster, for the commands in the report. */
   abstract readonly flags: ConnectionFlags;
+  /** Variables for the operator's own checks, besides those of the product's client. */
+  protected readonly checkVariables: Readonly<Record<string, string>> = {};
   abstract connection(): Connection;
   abstract dataDir(id: string): string;
   /** How to apply a plan here: the member that runs afterwards, and its new directory, or null to recover in place. */
@@ -45,6 +47,11 @@ export abstract class DrillStage extends ClusterStage {
   /** Lets a prepared member join. @param settings The start settings from the recovery plan. */
   abstract join(id: string, settings: readonly string[]): Promise<void>;
 
+  checkTarget(): ReturnType<ClusterStage['checkTarget']> {
+    return Promise.resolve({ connection: this.connection(), variables: this.checkVariables });
+  }
+
+  /** The addresses for clients. */
   endpoints(): readonly string[] {
     return this.connection().endpoints;
   }

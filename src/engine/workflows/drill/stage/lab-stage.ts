@@ -143,7 +143,7 @@ export class LabStage extends DrillStage {
   readonly flags = { lab: 'lab' };
   readonly dir = path.join(this.options.scratch, 'lab');
   readonly machine = this.file.machine ?? 'kv';
-  readonly environment = { RAFT_INSPECTOR_LAB: this.dir };
+  protected override readonly checkVariables = { RAFT_INSPECTOR_LAB: this.dir };
 
   get software(): string {
     return `native ${this.options.tool.version}${this.machine === 'kv' ? '' : `, state machine ${this.machine}`}`;

@@ -33,7 +33,6 @@ const RETRY_MS = 200;
 export class OwnClusterStage extends ClusterStage {
   private readonly passes = new Map<string, Pass>();
   readonly kind: ClusterKind;
-  readonly environment = {};
   override readonly isShared = true;
   override readonly hasKeys: boolean;
   override readonly stopKind: ClusterStage['stopKind'];
@@ -95,8 +94,8 @@ export class OwnClusterStage extends ClusterStage {
     return changes.setAside.length > 0 ? `bringing ${names} back ...` : `starting ${names} again ...`;
   }
 
-  endpoints(): readonly string[] {
-    return this.own.endpoints;
+  async checkTarget(): ReturnType<ClusterStage['checkTarget']> {
+    return { connection: await this.own.connect(), isOwnCluster: true };
   }
 
   live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T> {

@@ -39,11 +39,6 @@ export class ServerStage extends DrillStage {
     return this.opened?.software ?? this.product.title;
   }
 
-  get environment(): Record<string, string> {
-    const { endpoints, token = null } = this.connection();
-    return this.product.client.pointAt(endpoints, token);
-  }
-
   connection(): Connection {
     const endpoints = this.running().map(({ endpoint }) => endpoint);
     return { endpoints, clusterId: null, tls: null, token: this.opened?.token() ?? null };

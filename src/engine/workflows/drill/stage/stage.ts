@@ -1,4 +1,5 @@
 import os from 'node:os';
+import type { CheckTarget } from '../../../operations/rehearse/operator-checks.ts';
 import { InspectorError } from '../../../errors.ts';
 import { unlessFailed, unlessRejected } from '../../../live/failures.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
@@ -95,8 +96,6 @@ export abstract class ClusterStage {
   abstract readonly kind: ClusterKind;
   /** The name and version of the servers. */
   abstract get software(): string;
-  /** Environment variables for the operator's own checks. */
-  abstract readonly environment: Readonly<Record<string, string>>;
 
   /** The report's term for a successful operation. */
   get answer(): string {
@@ -116,8 +115,8 @@ export abstract class ClusterStage {
   protected abstract destroy(): Promise<void>;
   /** The status of every member, including those that are down. */
   abstract statuses(): Promise<readonly MemberStatus[]>;
-  /** The addresses for clients. */
-  abstract endpoints(): readonly string[];
+  /** How the operator's own checks reach the cluster. */
+  abstract checkTarget(): Promise<Omit<CheckTarget, 'product'>>;
   /** Connects to the cluster as the live commands do, and closes the connection when `work` has finished or failed. */
   abstract live<T>(work: (cluster: LiveCluster) => Promise<T>): Promise<T>;
   protected abstract clients(): KvPort | ProbePort | Promise<KvPort>;

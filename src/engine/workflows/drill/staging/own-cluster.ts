@@ -1,5 +1,6 @@
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
+import type { Connection } from '../../../live/connection.ts';
 import { resultOrError } from '../../../live/failures.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import type { ReportHost } from '../../../model/drill-record.ts';
@@ -51,6 +52,8 @@ export interface OwnCluster {
   /** The same members, as the report lists them. */
   readonly rows: readonly ReportHost[];
   readonly endpoints: readonly string[];
+  /** The endpoints with their credentials, as they are now. A recovery can change both. */
+  readonly connect: () => Promise<Connection>;
   /** Connections that each try another member first, so that clients continue while one is down. */
   readonly routes: readonly LiveCluster[];
   /** The command that repeats this run. */
