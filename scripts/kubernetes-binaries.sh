@@ -2,6 +2,8 @@
 # Fetches the programs for the tests under Kubernetes into a directory of their own, and prints where they are. Nothing
 # is installed. Kubernetes, Helm and CoreDNS come from conda-forge, through micromamba. containerd, runc, the network plugins,
 # iptables and the shells of the test images come from Debian. Without them the tests are skipped, and say so.
+# With the argument `policies`, it also builds kube-router with Go, which takes minutes. The tests of restore drills run
+# only its controller of NetworkPolicies, in a network without a route out. It is an old version, and not for other use.
 set -eu
 
 target=${RAFT_INSPECTOR_KUBERNETES_CACHE:-${TMPDIR:-/tmp}/raft-inspector-kubernetes}
@@ -28,4 +30,9 @@ fi
   from_debian "$target/pods" containernetworking-plugins busybox-static bash-static
 [ -x "$target/firewall/usr/sbin/xtables-nft-multi" ] ||
   from_debian "$target/firewall" iptables libxtables12 libnftnl11 libmnl0 libnetfilter-conntrack3 libnfnetlink0
+if [ "${1-}" = policies ]; then
+  [ -x "$target/policies/usr/sbin/ipset" ] || from_debian "$target/policies" ipset libipset13 conntrack
+  [ -x "$target/policies/bin/kube-router" ] || GOBIN=$target/policies/bin CGO_ENABLED=0 \
+    go install -ldflags='-s -w' github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0 >&2
+fi
 echo "$target/bin"

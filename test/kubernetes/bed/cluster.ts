@@ -240,6 +240,11 @@ export class Cluster {
     outputOf('mount', await new Running(words).ended);
   }
 
+  /** Starts a program of the real machine as root on the only node. It ends with the node. */
+  spawnOnNode(words: readonly string[]): Running {
+    return new Running(['-t', String(this.pidOf('node')), '-m', '-u', '-i', '-n', '-p', ...words]);
+  }
+
   /** Runs helm with all rights, and returns its output. @throws If it fails. */
   async helm(words: readonly string[], values: object = {}): Promise<string> {
     const own = ['env', `HOME=${this.directory}/node`, HELM, '--kubeconfig', `${this.directory}/node/kubeconfig`];

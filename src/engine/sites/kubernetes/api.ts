@@ -23,6 +23,7 @@ interface Kinds {
   services: objects.ClusterService;
   endpointslices: objects.EndpointSlice;
   resourcequotas: objects.ResourceQuota;
+  networkpolicies: objects.NetworkPolicy;
   nodes: objects.Node;
   persistentvolumes: objects.PersistentVolume;
   mutatingwebhookconfigurations: objects.WebhookConfiguration;
@@ -37,6 +38,7 @@ export const API_GROUPS: Readonly<Partial<Record<Kind, string>>> = {
   statefulsets: 'apps',
   leases: 'coordination.k8s.io',
   endpointslices: 'discovery.k8s.io',
+  networkpolicies: 'networking.k8s.io',
   mutatingwebhookconfigurations: 'admissionregistration.k8s.io',
   validatingwebhookconfigurations: 'admissionregistration.k8s.io',
 };
@@ -132,8 +134,8 @@ export class Api {
   ) {}
 
   /** Null if there is no such object. */
-  get<K extends Kind>(kind: K, name: string): Promise<Kinds[K] | null> {
-    return this.json<Kinds[K]>('GET', this.pathOf(kind, name)).catch(unless([404], null));
+  get<K extends Kind>(kind: K, name: string, namespace = this.namespace): Promise<Kinds[K] | null> {
+    return this.json<Kinds[K]>('GET', this.pathOf(kind, name, namespace)).catch(unless([404], null));
   }
 
   async list<K extends Kind>(kind: K, query: Readonly<Record<string, string>> = {}): Promise<Kinds[K][]> {
@@ -152,7 +154,7 @@ export class Api {
 
   /** It does nothing if the object is gone, or no longer meets the `preconditions`. A claim is never deleted. */
   async delete(
-    kind: 'pods' | 'leases',
+    kind: 'pods' | 'leases' | 'networkpolicies',
     name: string,
     options: { readonly gracePeriodSeconds?: number; readonly preconditions?: object } = {},
   ): Promise<void> {
@@ -192,9 +194,9 @@ export class Api {
     (await proxy?.catch(() => null))?.daemon.end();
   }
 
-  private pathOf(kind: Kind, name?: string): string {
+  private pathOf(kind: Kind, name?: string, namespace = this.namespace): string {
     const group = API_GROUPS[kind];
-    const scope = OF_CLUSTER.includes(kind) ? [] : ['namespaces', this.namespace];
+    const scope = OF_CLUSTER.includes(kind) ? [] : ['namespaces', namespace];
     const names = [scope, kind, name ?? []].flat().map(encodeURIComponent);
     return `/${group === undefined ? 'api' : `apis/${group}`}/v1/${names.join('/')}`;
   }

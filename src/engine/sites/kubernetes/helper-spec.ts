@@ -4,6 +4,9 @@ import { SCC } from './workload.ts';
 export const DEFAULT_HELPER_IMAGE = 'docker.io/library/busybox:1.37';
 /** The label of helper pods. Its value is the session of the command that has made them. */
 export const SESSION_LABEL = 'raft-inspector/session';
+/** The labels by which the policies of a restore drill select the helpers of a StatefulSet, and its witness. */
+export const HELPER_LABEL = 'raft-inspector/helper-of';
+export const WITNESS_LABEL = 'raft-inspector/witness-of';
 export const HELPER_CONTAINER = 'helper';
 /** A helper that nobody has deleted ends by itself, and so frees the volume. */
 const LIFE_SECONDS = 6 * 3600;
@@ -41,6 +44,8 @@ export interface HelperRequest {
   readonly level?: string | undefined;
   /** A label of the server that exempts the helper from a webhook. */
   readonly labels?: Labels;
+  /** `HELPER_LABEL` or `WITNESS_LABEL`, with the name of the StatefulSet. */
+  readonly role?: Labels;
 }
 
 function isLasting(volume: Volume | undefined): boolean {
@@ -93,7 +98,12 @@ export function helperPod(request: HelperRequest): object {
     metadata: {
       name,
       // The labels of the server would put the helper behind its Services.
-      labels: { ...labels, [SESSION_LABEL]: session, 'app.kubernetes.io/managed-by': 'raft-inspector' },
+      labels: {
+        ...labels,
+        ...request.role,
+        [SESSION_LABEL]: session,
+        'app.kubernetes.io/managed-by': 'raft-inspector',
+      },
       annotations: { 'sidecar.istio.io/inject': 'false', 'linkerd.io/inject': 'disabled', [SCC.required]: scc },
     },
     spec: {

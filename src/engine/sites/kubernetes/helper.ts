@@ -14,11 +14,13 @@ import { admitHelper, findQuotaShortage } from './helper-admission.ts';
 import {
   expandReferences,
   HELPER_CONTAINER,
+  HELPER_LABEL,
   type HelperRequest,
   lastingMounts,
   levelIn,
   resolveMount,
   SESSION_LABEL,
+  WITNESS_LABEL,
 } from './helper-spec.ts';
 import { execInPod, formatKubectl, lastLine } from './kubectl.ts';
 import { type ContainerSpec, type Pod, statusOf, type VolumeMount, whyUnschedulable } from './objects.ts';
@@ -81,9 +83,13 @@ export class Helper {
     private readonly server: string,
     private readonly image: string,
     private readonly subject: HelpedServer,
-    /** Without volumes, it only stands in the server's network. */
-    private readonly mountsVolumes = true,
+    /** For `network`, it only stands in the server's network. A `witness` stands outside the cut of a restore drill. */
+    private readonly purpose: 'volumes' | 'network' | 'witness' = 'volumes',
   ) {}
+
+  private get mountsVolumes(): boolean {
+    return this.purpose === 'volumes';
+  }
 
   open(): Promise<Started> {
     return (this.started ??= this.start());
@@ -183,7 +189,8 @@ export class Helper {
       runAsUser: userOf(pod, container) ?? (given.runAsNonRoot === true ? NOBODY : 0),
       runAsGroup: given.runAsGroup ?? statusOf(pod, container.name)?.user?.linux?.gid,
     };
-    const plain = { session: this.workload.session, image: this.image, pod, container, user };
+    const role = { [this.purpose === 'witness' ? WITNESS_LABEL : HELPER_LABEL]: this.workload.name };
+    const plain = { session: this.workload.session, image: this.image, pod, container, user, role };
     if (!this.mountsVolumes) return { ...plain, volumeMounts: [], unbound: [] };
     const [unbound, volumeMounts] = await Promise.all([
       this.findUnbound(pod, container),

@@ -90,6 +90,8 @@ export interface PodSpec {
   readonly volumes?: readonly Volume[];
   readonly nodeName?: string;
   readonly hostPID?: boolean;
+  readonly hostNetwork?: boolean;
+  readonly automountServiceAccountToken?: boolean;
   readonly shareProcessNamespace?: boolean;
   readonly hostname?: string;
   readonly subdomain?: string | undefined;
@@ -150,12 +152,42 @@ export interface Claim {
   };
 }
 
+export interface Requirement {
+  readonly key: string;
+  readonly operator: string;
+  readonly values?: readonly string[];
+}
+
 interface NodeSelectorTerm {
-  readonly matchExpressions?: readonly {
-    readonly key: string;
-    readonly operator: string;
-    readonly values?: readonly string[];
-  }[];
+  readonly matchExpressions?: readonly Requirement[];
+}
+
+export interface LabelSelector {
+  readonly matchLabels?: Labels;
+  readonly matchExpressions?: readonly Requirement[];
+}
+
+export interface PolicyPeer {
+  readonly podSelector?: LabelSelector;
+  readonly namespaceSelector?: LabelSelector;
+  readonly ipBlock?: { readonly cidr: string };
+}
+
+/** Without peers it allows all of them, and without ports all ports. */
+export interface PolicyRule {
+  readonly from?: readonly PolicyPeer[];
+  readonly to?: readonly PolicyPeer[];
+  readonly ports?: readonly { readonly protocol: string; readonly port?: number | string; readonly endPort?: number }[];
+}
+
+export interface NetworkPolicy {
+  readonly metadata: Metadata;
+  readonly spec: {
+    readonly podSelector: LabelSelector;
+    readonly policyTypes: readonly ('Ingress' | 'Egress')[];
+    readonly ingress?: readonly PolicyRule[];
+    readonly egress?: readonly PolicyRule[];
+  };
 }
 
 export interface PersistentVolume {
@@ -174,12 +206,22 @@ export interface Node {
 
 export interface ClusterService {
   readonly metadata: Metadata;
-  readonly spec: { readonly selector?: Labels };
+  readonly spec: {
+    readonly selector?: Labels;
+    readonly ports?: readonly {
+      readonly name?: string;
+      readonly port: number;
+      readonly targetPort?: number | string;
+    }[];
+  };
 }
 
 export interface EndpointSlice {
   readonly metadata: Metadata;
-  readonly endpoints?: readonly { readonly conditions?: { readonly ready?: boolean } }[] | null;
+  readonly endpoints?:
+    | readonly { readonly addresses?: readonly string[]; readonly conditions?: { readonly ready?: boolean } }[]
+    | null;
+  readonly ports?: readonly { readonly name?: string; readonly port?: number }[] | null;
 }
 
 export interface ResourceQuota {
@@ -203,7 +245,7 @@ export interface StatefulSet {
     readonly ordinals?: { readonly start?: number };
     readonly serviceName?: string;
     readonly podManagementPolicy?: string;
-    readonly selector: { readonly matchLabels?: Labels };
+    readonly selector: LabelSelector;
     readonly updateStrategy?: { readonly type?: string; readonly rollingUpdate?: { readonly partition?: number } };
     readonly template: { readonly metadata?: Omit<Metadata, 'name'>; readonly spec: PodSpec };
     readonly volumeClaimTemplates?: readonly Claim[];

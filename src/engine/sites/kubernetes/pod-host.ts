@@ -51,6 +51,7 @@ export class PodHost implements Host, Container, Orchestrator {
   private own: OwnContainer | null = null;
   /** It mounts no volume. */
   private networkHelper: Helper | null = null;
+  private witness: Helper | null = null;
   private readonly supplied = new Map<string, ContainerFile>();
   private readonly network: PodNetwork;
 
@@ -120,7 +121,9 @@ export class PodHost implements Host, Container, Orchestrator {
   async close(): Promise<void> {
     this.closeOwn();
     await this.network.close();
-    await Promise.all([this.helper?.remove(), this.networkHelper?.remove()]).finally(() => (this.helper = null));
+    await Promise.all([this.helper, this.networkHelper, this.witness].map(async (helper) => helper?.remove())).finally(
+      () => (this.helper = null),
+    );
     await this.session.leave(this);
   }
 
@@ -228,12 +231,18 @@ export class PodHost implements Host, Container, Orchestrator {
     if (lost.some(isRunning) && isRunning(await this.look())) await this.network.prepareRelay();
   }
 
+  /** A pod on the same node that does not belong to the servers. It is made on first use, and ends with this host. */
+  async openWitness(): Promise<Helper> {
+    const [workload, subject] = await Promise.all([this.session.workload(), this.describeServer()]);
+    return (this.witness ??= new Helper(workload, this.name, this.session.helperImage, subject, 'witness'));
+  }
+
   /** The server's own container is preferred, because a NetworkPolicy may let only that through. */
-  private async openNetworkPlace(): Promise<RelayPlace> {
+  async openNetworkPlace(): Promise<RelayPlace> {
     const own = await this.openOwn();
     if (this.avoidsHelpers || (await own.hasNetcat())) return own;
     const [workload, subject] = await Promise.all([this.session.workload(), this.describeServer()]);
-    this.networkHelper ??= new Helper(workload, this.name, this.session.helperImage, subject, false);
+    this.networkHelper ??= new Helper(workload, this.name, this.session.helperImage, subject, 'network');
     await this.networkHelper.open();
     return this.networkHelper;
   }

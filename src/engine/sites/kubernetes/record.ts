@@ -4,6 +4,7 @@ import { orElse } from '../../system/or-else.ts';
 import type { RecordPlace } from '../transport.ts';
 import { hasStatus } from './api.ts';
 import { readLeaseHolder } from './lease.ts';
+import type { Labels } from './objects.ts';
 import type { Workload } from './workload.ts';
 
 const MAX_FILE_BYTES = 64 * 1024 ** 2;
@@ -26,17 +27,28 @@ export function recordOf(workload: Workload): RecordPlace {
       return new Map(entries.map(([key, packed]) => [key.slice(0, -PACKED.length), unpack(packed)]));
     },
     async write(name, text, obsolete = []) {
-      await workload.confirmLease();
       const binaryData = { [`${name}${PACKED}`]: (await promisify(zlib.gzip)(text)).toString('base64') };
       const removed = Object.fromEntries(obsolete.map((each) => [`${each}${PACKED}`, null]));
-      try {
-        await api.patch('configmaps', ownName, { binaryData: { ...removed, ...binaryData } });
-      } catch (error) {
-        if (!hasStatus(error, 404)) throw error;
-        const labels = { 'app.kubernetes.io/managed-by': 'raft-inspector' };
-        await api.create('configmaps', { metadata: { name: ownName, labels }, binaryData });
-      }
+      await writeOwnConfigMap(workload, 'binaryData', binaryData, removed);
     },
     readHolder: () => readLeaseHolder(workload),
   };
+}
+
+/** Sets and removes keys of the tool's ConfigMap, and leaves its other keys as they are. */
+export async function writeOwnConfigMap(
+  workload: Workload,
+  field: 'data' | 'binaryData',
+  values: Labels,
+  removed: Readonly<Record<string, null>> = {},
+): Promise<void> {
+  const { api, ownName } = workload;
+  await workload.confirmLease();
+  try {
+    await api.patch('configmaps', ownName, { [field]: { ...removed, ...values } });
+  } catch (error) {
+    if (!hasStatus(error, 404)) throw error;
+    const labels = { 'app.kubernetes.io/managed-by': 'raft-inspector' };
+    await api.create('configmaps', { metadata: { name: ownName, labels }, [field]: values });
+  }
 }

@@ -44,7 +44,7 @@ export const KUBERNETES: Transport = {
   },
 };
 
-function sessionOf(hosts: readonly Host[]): PodSession {
+export function sessionOf(hosts: readonly Host[]): PodSession {
   const [session, other] = new Set(hosts.flatMap((host) => (host instanceof PodHost ? [host.session] : [])));
   if (session !== undefined && other === undefined) return session;
   throw new UsageError('the pods belong to different StatefulSets', 'Name one with --statefulset');
