@@ -280,7 +280,7 @@ function countAboveView(all: readonly Source[], pattern: RegExp): Record<string,
 
 /** The code that works on the operator's own clusters. The rest of `drill` starts servers of its own. */
 const CHANGES_CLUSTERS =
-  /^(?:engine\/workflows\/(?:recover|membership|upgrade|runbook|doctor|drill\/(?:staging|stage\/own-cluster-stage|membership))|engine\/operations\/(?:members|restart|rejoin)|cli\/(?:cluster|recover|practice\/(?:host|staging)-drill)|commands\/(?:member|leader|upgrade|recover|runbook))/;
+  /^(?:engine\/workflows\/(?:recover|membership|upgrade|runbook|doctor|drill\/(?:staging|restore|stage\/own-cluster-stage|membership))|engine\/operations\/(?:members|restart|rejoin)|cli\/(?:cluster|recover|practice\/(?:host|staging)-drill)|commands\/(?:member|leader|upgrade|recover|runbook))/;
 
 /** Stops or starts something that is not known to be harmless, or changes the members. */
 const PASSES_BY_GATE =

@@ -24,6 +24,8 @@ import type { StagingFlags } from './staging-drill.ts';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
+const ECHO_MS = 100;
+
 const PUT_RIGHT = 'Run the same command again, which first brings the cluster back';
 
 export const historyFlag = (summary = 'Directory of past runs') =>
@@ -51,13 +53,40 @@ export class DrillSession {
   private journal: DrillJournal | null = null;
   /** The same for a drill on hosts, with the command that brings them back. */
   private onHosts: { readonly hosts: DrillHosts; readonly again: Command } | null = null;
+  /** The command that removes the copy of a restore drill, while that is on its targets. */
+  private cleanUp: Command | null = null;
   private hasBegun = false;
+  private timer: NodeJS.Timeout | undefined;
+  /** Whether `--timeout` has ended the drill. */
+  isLate = false;
   /** Finds the copies of the cluster's data that are on this machine now. */
   private storedValues = (): Finding[] => [];
 
   /** If true, the process must not simply exit at `--timeout`: there may be members to stop or to restart first. */
   get handlesTimeout(): boolean {
     return this.hasBegun || this.stillDown().length > 0 || this.hostsDown() !== null;
+  }
+
+  get signal(): AbortSignal {
+    return this.stop.signal;
+  }
+
+  /** From now on, the time limit ends the drill as a signal does. */
+  begin(timeoutMs: number | undefined): void {
+    this.hasBegun = true;
+    const giveUp = (): void => {
+      this.isLate = true;
+      this.stop.abort();
+    };
+    if (timeoutMs !== undefined) this.timer = setTimeout(giveUp, timeoutMs);
+  }
+
+  end(): void {
+    clearTimeout(this.timer);
+  }
+
+  noteRemains(cleanUp: Command | null): void {
+    this.cleanUp = cleanUp;
   }
 
   async run(request: DrillRequest): Promise<Answer<DrillRecord>> {
@@ -108,7 +137,16 @@ export class DrillSession {
    * to start. Returns the function that removes the handlers.
    */
   handleInterrupts(): () => void {
+    let lastAt = -Infinity;
     const onInterrupt = (): void => {
+      // The signal is raised again after the temporary files have been removed.
+      if (performance.now() - lastAt < ECHO_MS) return;
+      lastAt = performance.now();
+      if (this.cleanUp !== null && this.stop.signal.aborted) {
+        const next = formatCommand(this.cleanUp);
+        writeError(`Exiting without waiting. The copy stays on its targets, cut off. To remove it:\n  ${next}\n`);
+        process.exit(EXIT.partial);
+      }
       const down = this.stop.signal.aborted ? this.stillDown() : [];
       if (down.length > 0) {
         const names = down.map(({ name }) => name).join(', ');
@@ -157,13 +195,7 @@ export class DrillSession {
   ): Promise<DrillRecord> {
     const { runDrill, writeResults } = await import('../../engine/workflows/drill/run.ts');
     const { InterruptedError } = await import('../../engine/workflows/drill/stage/stage.ts');
-    this.hasBegun = true;
-    let isLate = false;
-    const giveUp = (): void => {
-      isLate = true;
-      this.stop.abort();
-    };
-    const timer = timeoutMs === undefined ? undefined : setTimeout(giveUp, timeoutMs);
+    this.begin(timeoutMs);
     try {
       return await runDrill(source, {
         tool: { program: toolProgram(root), supervisor: supervisorScript(root), version },
@@ -189,7 +221,7 @@ export class DrillSession {
           { next: staging === undefined ? [] : [{ line: staging.command }] },
         );
       const undone = staging === undefined ? 'everything it started was stopped' : 'all your members are running again';
-      if (isLate)
+      if (this.isLate)
         throw new UnreachableError(
           `the drill did not finish within ${showDuration(timeoutMs ?? 0)}; ${undone}`,
           'Allow more with --timeout',
@@ -197,7 +229,7 @@ export class DrillSession {
       const all = staging === undefined ? 'everything the drill started was stopped' : undone;
       throw new DeclinedError(`interrupted; ${all}, and no record was kept`, '');
     } finally {
-      clearTimeout(timer);
+      this.end();
     }
   }
 

@@ -1,4 +1,4 @@
-import type { RunEvent, RunReport } from '../../engine/model/run-report.ts';
+import type { RunEvent } from '../../engine/model/run-report.ts';
 import { secondsWords } from '../../engine/report/words.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { isTerminal, terminalWidth, writeError } from '../frame/output.ts';
@@ -31,7 +31,7 @@ export class RunProgress {
     return work.finally(() => clearTimeout(timer));
   }
 
-  begin({ hosts }: RunReport): void {
+  begin({ hosts }: { readonly hosts: readonly { readonly host: string }[] }): void {
     this.hostWidth = Math.max(...hosts.map(({ host }) => host.length));
   }
 

@@ -2,7 +2,8 @@ import { Args, Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { ENGINES, PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
 import { columns } from '../../cli/render/table.ts';
-import { command } from '../../engine/model/command.ts';
+import { command, placeholder } from '../../engine/model/command.ts';
+import { RESTORE_DRILL } from '../../engine/model/drill-names.ts';
 import { outputFlag } from '../../cli/flags/common.ts';
 
 interface DrillInitReport {
@@ -49,7 +50,8 @@ file that explains every field, or writes it to the file given with -o.`;
     const { args, flags } = await this.parse(DrillInit);
     const { catalogue, supportedEngines } = await import('../../engine/workflows/drill/scenarios/index.ts');
     const { drillTemplate } = await import('../../engine/workflows/drill/source.ts');
-    const scenarios = catalogue().map((scenario) => {
+    const { DEFAULT_LIMITS, RESTORE_TITLE } = await import('../../engine/workflows/drill/restore/scenario.ts');
+    const scenarios: DrillInitReport['scenarios'] = catalogue().map((scenario) => {
       const { name, topic, title, nodes, seconds, limits } = scenario;
       return {
         name,
@@ -62,6 +64,14 @@ file that explains every field, or writes it to the file given with -o.`;
         limits: { ...limits },
       };
     });
+    const restore = {
+      name: RESTORE_DRILL,
+      topic: 'snapshots and backups',
+      title: RESTORE_TITLE,
+      nodes: 3,
+      seconds: 30,
+    };
+    scenarios.push({ ...restore, engines: [...ENGINES], isForStaging: false, limits: { ...DEFAULT_LIMITS } });
     if (args.scenario === undefined) {
       return {
         data: { text: null, file: null, scenarios },
@@ -88,12 +98,13 @@ file that explains every field, or writes it to the file given with -o.`;
           ),
       };
     }
+    const backup = args.scenario === RESTORE_DRILL ? { repo: placeholder('repository') } : {};
     const text = drillTemplate(args.scenario, flags['cluster-kind']);
     if (flags.output !== undefined)
       (await import('../../engine/operations/install/case/case-directory.ts')).writeNewFile(flags.output, text);
     return {
       data: { text, file: flags.output ?? null, scenarios },
-      next: [command('drill run', [flags.output ?? args.scenario], { output: 'results' })],
+      next: [command('drill run', [flags.output ?? args.scenario], { ...backup, output: 'results' })],
       screen: (style) =>
         flags.output === undefined ? text.trimEnd().split('\n') : [`${style.good('WRITTEN')}  ${flags.output}`],
     };

@@ -19,7 +19,11 @@ import type { HostDrillPlan } from '../../engine/workflows/drill/staging/drill-p
 import { ENGINES } from '../../engine/workflows/drill/engines.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command, helpCommand } from '../../engine/model/command.ts';
+import { RESTORE_DRILL } from '../../engine/model/drill-names.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
+import type { RestorePlan } from '../../engine/model/restore-plan.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { restoreDrillFlags } from '../../cli/flags/restore-drill.ts';
 
 const { text } = flagsIn('HOOKS');
 const hookFlags = {
@@ -34,13 +38,18 @@ const hookFlags = {
 const onHostFlags = { ...joinFlags, ...encryptionFlags };
 
 type DrillFlags = Interfaces.InferredFlags<typeof DrillRun.flags>;
-type DrillAnswer = DrillRecord | HostDrillPlan | InterruptedDrill;
+type DrillAnswer = DrillRecord | HostDrillPlan | InterruptedDrill | RestorePlan;
 
 export default class DrillRun extends BaseCommand<DrillAnswer> {
-  static override summary = 'Break a cluster, recover it, and check the result';
-  static override description = `Puts a cluster under load, causes a failure, and recovers from it. It then reports
-whether acknowledged writes were lost or duplicated, how long the recovery and the election took, and whether every
-check passed.
+  static override summary = 'Restore your backup, or break a cluster and recover it';
+  static override description = `The drill restore takes your own backup from --repo or --snapshot, and restores it with
+recover run onto spare hosts, a scratch StatefulSet or containers. It cuts the copy off from the network first, runs
+your checks against it, measures the RTO and the RPO, and deletes the copy again. Targets that hold data or belong to a
+cluster are refused. It only previews until you add --execute and confirm. After a kill, the same command cleans up
+first. Without targets, it runs at once on one isolated server on this machine.
+
+Every other drill puts a cluster under load, causes a failure, and recovers from it. It then reports whether
+acknowledged writes were lost or duplicated, how long the recovery and the election took, and whether every check passed.
 
 If you name no cluster, the drill starts at once, on temporary servers on this machine. --engine or the drill file
 chooses their product. The programs come from ETCD_BINARY, CONSUL_BINARY, NOMAD_BINARY, VAULT_BINARY or PATH.
@@ -56,15 +65,16 @@ stops and starts your members with --hook-stop and --hook-start.
 On your own cluster, a drill writes only to its own keys. A drill that only stops members writes nothing to Nomad or
 Vault. Ctrl-C stops the processes that the drill started and restarts your members.
 
-Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down, 10 if an objective such as the
-RTO was missed, and 11 if the drill could not run.`;
+Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is still down or a restored copy is left,
+10 if an objective such as the RTO was missed, and 11 if the drill could not run.`;
   static override examples = [
+    'restore --repo s3://backups/vault --host spare-1,spare-2,spare-3 --check ./works.sh -o 2027-q1',
     'quorum-loss-3 --host stage-1,stage-2,stage-3 # Preview a drill on your staging cluster',
     'quorum-loss-3 --engine etcd -o results # Run it now, on temporary servers on this machine',
     'drills/quorum-loss.yaml --seed 4711 -o results',
     'failover --endpoint stage-1:2379 --hook-stop ./stop.sh --hook-start ./start.sh # This has no preview',
   ];
-  static override commonFlags = ['host', 'execute', 'engine', 'output'];
+  static override commonFlags = ['repo', 'host', 'check', 'execute', 'engine', 'output'];
   static override controlsServices = true;
   static override args = {
     scenario: Args.string({
@@ -79,12 +89,13 @@ RTO was missed, and 11 if the drill could not run.`;
       summary: 'Directory for the record and the report (HTML, Markdown, JUnit)',
     }),
     history: historyFlag('Directory of past runs, to which this run is added'),
-    seed: textFlag('<word>', 'Random seed; runs with the same seed break the same members'),
+    seed: textFlag('<word>', 'Random seed, which chooses the members to break, or the point to restore'),
     engine: Flags.option({
       options: ENGINES,
       summary: 'Product of the temporary servers (default: native)',
       description: 'For your own cluster, leave it out: the product is detected, or given with --cluster-kind',
     })(),
+    ...restoreDrillFlags,
     ...hookFlags,
     ...liveFlags,
     ...onHostFlags,
@@ -97,6 +108,14 @@ RTO was missed, and 11 if the drill could not run.`;
 
   protected async execute(): Promise<Answer<DrillAnswer>> {
     const { args, flags } = await this.parse(DrillRun);
+    if (args.scenario === RESTORE_DRILL || (flags.repo ?? flags.snapshot) !== undefined)
+      return this.restore(args.scenario ?? RESTORE_DRILL, flags);
+    const [misplaced] = Object.keys(givenFlags(restoreDrillFlags, flags));
+    if (misplaced !== undefined)
+      throw new UsageError(
+        `--${misplaced} is for the drill restore`,
+        'Leave it out. Other drills take their checks and objectives from a drill file',
+      );
     const clusterFlags = givenFlags({ ...hookFlags, ...liveFlags, confirm: changeFlags.confirm }, flags);
     const isStaging = Object.keys(clusterFlags).length > 0;
     if (args.scenario === undefined && !isStaging)
@@ -134,6 +153,46 @@ RTO was missed, and 11 if the drill could not run.`;
       return await previewHostDrill(openDrill(scenario, flags.seed, true), hosts);
     } finally {
       await opened.close();
+    }
+  }
+
+  private async restore(scenario: string, flags: DrillFlags): Promise<Answer<DrillAnswer>> {
+    const overrides = [...this.checkOverrides(OVERRIDES['drill run'])];
+    const { endpoint, lab } = liveFlags;
+    const [misplaced] = Object.keys(givenFlags({ ...hookFlags, endpoint, lab, engine: DrillRun.flags.engine }, flags));
+    if (misplaced !== undefined)
+      throw new UsageError(
+        `the drill restore does not take --${misplaced}`,
+        'Name spares with --host, --statefulset or --container, or name none to use a server on this machine',
+      );
+    const { answerRestoreDrill } = await import('../../cli/practice/restore-drill.ts');
+    const targets = namesHosts(flags) || flags.profile !== undefined ? await openHosts(flags) : null;
+    // Production has pods of the same names, so the next command must not depend on the current context.
+    const { statefulset, context } = targets?.names ?? {};
+    const pinned = flags.statefulset === undefined ? flags : { ...flags, statefulset, context };
+    const shown = command('drill run', [scenario], {
+      ...givenFlags(DrillRun.flags, { ...withJoinedLists(pinned), execute: false, confirm: undefined }),
+      'unseal-command': hiddenCommand(flags['unseal-command']),
+      'encryption-key-command': hiddenCommand(flags['encryption-key-command']),
+      override: overrides,
+    });
+    const { session, progress, config: tool } = this;
+    const { quiet: isQuiet, timeout: timeoutMs } = this.globals;
+    const screen = { isQuiet, progress, clearProgress: () => this.clearProgress() };
+    try {
+      return await answerRestoreDrill({
+        scenario,
+        flags,
+        targets,
+        shown,
+        session,
+        tool,
+        overrides,
+        timeoutMs,
+        ...screen,
+      });
+    } finally {
+      await targets?.close();
     }
   }
 

@@ -369,9 +369,10 @@ function isContained({ hosts }: OpenedHosts): boolean {
 }
 
 /** Starting servers needs no confirmation. */
-function whySevere({ source, hosts, rewind }: RunReport): string | null {
+function whySevere({ source, hosts, rewind, clearsDrill }: RunReport): string | null {
   if (rewind !== undefined && source !== null) return `the rewind discards every write after entry ${rewind.index}`;
   if (source !== null) return `the cluster is rebuilt from ${source}`;
+  if (clearsDrill === true) return 'the copy of a restore drill is connected to the network';
   return hosts.some(({ action }) => action === 'rejoin' || action === 'join') ? 'members are replaced' : null;
 }
 

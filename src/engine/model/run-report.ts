@@ -129,6 +129,8 @@ export interface RunReport {
   readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
   /** Set if the data of the source is damaged, with what is saved of it. */
   readonly salvage?: Salvage;
+  /** Set if the run removes the cut and the record of an unfinished restore drill. */
+  readonly clearsDrill?: true;
   /** Set if `--salvage` would allow a result that may lack records. */
   readonly offersSalvage?: true;
   readonly givenUp?: readonly GivenUpWrites[];

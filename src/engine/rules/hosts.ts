@@ -28,6 +28,21 @@ export const RUNNING = {
         'The join settings of a server that is about to start, such as `retry_join`, lead to another cluster that answers. A restored copy would become a part of its original.',
       remedy: 'Let those settings name only the hosts of this cluster, or name the missing hosts too.',
     },
+    'target-in-use': {
+      cause:
+        'A target of a restore drill holds data that clients may have written, cannot be read, or is a member of a cluster with other servers. Or the cut of an unfinished drill no longer stands, so its copy may be in real use.',
+      remedy: 'Name spare servers that are installed and configured, and have no data.',
+    },
+    'empty-cluster': {
+      cause: 'The hosts of a restore drill form a cluster, although no client has written to it yet.',
+      remedy: 'Override it if they are spares that have only been started. Their files are put back afterwards.',
+    },
+    'cut-unproven': {
+      cause:
+        'A restore drill cannot prove that its copy is cut off, and the product would act on other systems, as Vault revokes leases.',
+      remedy:
+        'Use hosts with nftables or iptables, or a network plugin that enforces policies. Override it only if the targets are isolated in another way.',
+    },
     'scaled-down': {
       cause:
         'The cluster would be rebuilt, and its StatefulSet was scaled down, so the claims of voters were not read.',

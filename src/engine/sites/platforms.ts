@@ -84,6 +84,11 @@ export function platformOf({ target }: Pick<Host, 'target'>): Platform {
 
 export const findServer: Platform['findServer'] = (host, hints) => platformOf(host).findServer(host, hints);
 
+/** The way in which a restore drill cuts these servers off. There has to be at least one. */
+export function loadCut(servers: readonly HostServer[]): Promise<Cut> {
+  return platformOf((servers[0] as HostServer).host).loadCut();
+}
+
 export const changeSettings: Platform['changeSettings'] = (server, changeId, changes) =>
   platformOf(server.host).changeSettings(server, changeId, changes);
 

@@ -30,7 +30,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'operations/rejoin/lift-blocks.ts': ['findBlocks', 'liftBlocks', 'liftBlocksOn'],
   },
   'servers.ts': {
-    'sites/platforms.ts': ['findServer', 'changeSettings', 'undoSettingsChange'],
+    'sites/platforms.ts': ['findServer', 'changeSettings', 'undoSettingsChange', 'loadCut'],
     'operations/rejoin/forecast.ts': ['forecastServer'],
     'workflows/drill/staging/forecast-drill.ts': ['forecastRecovery'],
     'operations/observe/lost-files.ts': ['readLostFiles', 'refuseStops'],

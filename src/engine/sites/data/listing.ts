@@ -59,12 +59,14 @@ export interface HostJournal extends ChangeNote {
   readonly state: 'begun' | 'done' | 'abandoned';
 }
 
-/** The member's data on a host at one moment, without its key files. */
+/** The member's data on a host at one moment. */
 export interface Listing {
   readonly data: HostData;
   /** Each directory comes before those in it. */
   readonly directories: readonly HostDirectory[];
   readonly files: readonly HostEntry[];
+  /** They are never read or moved, and are not among `files`. */
+  readonly keyFiles: readonly HostEntry[];
   readonly journals: readonly HostJournal[];
   readonly user: HostUser | null;
   /** The free space of the data directory, or of the place where it would be created. */
@@ -163,12 +165,14 @@ function parseListing(data: HostData, text: string): Listing {
   const owner = /^(\d+)(?::(\d+))?$/.exec(all('owner')[0]?.[0] ?? '');
   // No server writes a name that is not UTF-8, and such a name could not be passed back to the host.
   const isNamed = (entry: HostEntry): boolean => !entry.path.includes('\uFFFD');
+  const files = all('file')
+    .map((fields) => parseEntry(data, fields, nowMs))
+    .filter(isNamed);
   return {
     data,
     directories: directories.filter(isNamed),
-    files: all('file')
-      .map((fields) => parseEntry(data, fields, nowMs))
-      .filter((entry) => isNamed(entry) && !isKeyFile(entry.path)),
+    files: files.filter((entry) => !isKeyFile(entry.path)),
+    keyFiles: files.filter((entry) => isKeyFile(entry.path)),
     journals: all('journal').map(([name = '', state, note = '']) => {
       const parsed = noteSchema.safeParse(tryParseJson(note));
       if (!parsed.success || (state !== 'begun' && state !== 'done' && state !== 'abandoned')) throw malformed(data);

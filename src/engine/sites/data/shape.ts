@@ -30,7 +30,12 @@ const UNFINISHED = /\.(?:tmp|part)(?:\/|$)/;
 
 /** Whether a file holds keys or tokens. Such a file is never read or moved. */
 export function isKeyFile(file: string): boolean {
-  return KEY_FILE.test(file) || LAYOUTS.some((layout) => layout.keyFiles.some((pattern) => pattern.test(file)));
+  return KEY_FILE.test(file) || isProductKeyFile(file);
+}
+
+/** Whether it is one of the key files that servers write themselves. */
+export function isProductKeyFile(file: string): boolean {
+  return LAYOUTS.some((layout) => layout.keyFiles.some((pattern) => pattern.test(file)));
 }
 
 /** Whether a file only reserves space or was never finished, so that a copy does not need it. */

@@ -167,15 +167,16 @@ export function prepareResults(directory: string): void {
     );
 }
 
-/** Writes the record, the history of the clients, and the report in every format. */
+/** Writes the record, the history of the clients if it had any, and the report in every format. */
 export function writeResults(
   directory: string,
   record: DrillRecord,
   past: readonly DrillRecord[],
-  historyFile: string,
+  historyFile: string | null,
 ): void {
   const page = pageOfDrill(record, past);
-  fs.copyFileSync(historyFile, path.join(directory, HISTORY_FILE), fs.constants.COPYFILE_EXCL);
+  if (historyFile !== null)
+    fs.copyFileSync(historyFile, path.join(directory, HISTORY_FILE), fs.constants.COPYFILE_EXCL);
   const files = {
     'drill.yaml': record.drillFile,
     'report.html': renderHtml(page),

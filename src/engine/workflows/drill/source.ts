@@ -11,6 +11,8 @@ import type { ClusterKind } from '../../live/cluster.ts';
 import { MACHINE_NAMES } from '../../model/machine-names.ts';
 import { limitsOn, PRACTICE_ENGINE, SERVER_PRODUCTS, startsRealServers } from './engines.ts';
 import { PRESETS } from './presets.ts';
+import { RESTORE_DRILL } from '../../model/drill-names.ts';
+import { restoreTemplate } from './restore/scenario.ts';
 import { adaptToHosts, type Scenario } from './scenario.ts';
 
 /** A drill to run, and the text it came from. */
@@ -32,7 +34,8 @@ export function openDrill(
   isOnHosts = false,
   engine?: ClusterKind,
 ): DrillSource {
-  const loadOf = (name: string) => (isOnHosts ? adaptToHosts(scenarioNamed(name)) : scenarioNamed(name)).load;
+  const loadOf = (name: string) =>
+    name === RESTORE_DRILL ? undefined : (isOnHosts ? adaptToHosts(scenarioNamed(name)) : scenarioNamed(name)).load;
   if (/[./]/.test(word)) {
     const text = readDrill(word);
     const file = parseDrill(text, word, loadOf);
@@ -77,6 +80,7 @@ function recordedDrill(text: string): string | null {
  * @throws {UsageError} When the scenario does not exist, or does not run on this engine.
  */
 export function drillTemplate(name: string, engine = PRACTICE_ENGINE): string {
+  if (name === RESTORE_DRILL) return restoreTemplate();
   const scenario = scenarioNamed(name);
   refuseEngine(scenario, engine);
   return formatTemplate(scenario, engine, null);

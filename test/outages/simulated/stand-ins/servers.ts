@@ -143,3 +143,6 @@ export const forecastServer: typeof forecast.forecastServer = async (server, cha
 export const forecastRecovery = async () => CLEAR_FORECAST;
 export const readLostFiles: typeof lostFiles.readLostFiles = async () => observed([]);
 export const refuseStops: typeof lostFiles.refuseStops = async () => {};
+
+/** No restore drill has run on the simulated hosts. */
+export const loadCut = async () => ({ read: async () => [] });

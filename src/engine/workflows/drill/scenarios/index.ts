@@ -13,6 +13,8 @@ import { listedFaults, presetScenario } from './faults.ts';
 import { quorumLoss3, quorumLoss5 } from './quorum-loss.ts';
 import { STOPS } from './stops.ts';
 import { logDivergence, partition32, termTrap } from './partition.ts';
+import { RESTORE_DRILL } from '../../../model/drill-names.ts';
+import { needsBackupError } from '../restore/scenario.ts';
 import { commandText } from '../../../model/command.ts';
 
 /** All drills: those with their own script, and one for each named fault. */
@@ -54,10 +56,11 @@ export function refuseEngine(scenario: Scenario, engine: ClusterKind): void {
   );
 }
 
-/** @throws {UsageError} When there is no such drill. */
+/** @throws {UsageError} When no such drill breaks a cluster. */
 export function scenarioNamed(name: string): Scenario {
   const found = catalogue().find((scenario) => scenario.name === name);
   if (found !== undefined) return found;
+  if (name === RESTORE_DRILL) throw needsBackupError();
   throw new UsageError(
     `unknown drill ${name}`,
     `List all drills: ${commandText('drill init')}. Or name your own drill file`,

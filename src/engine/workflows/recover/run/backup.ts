@@ -19,17 +19,14 @@ import type { HostsPick } from './ranking.ts';
 import { describeAmount } from '../../../cluster/situation/judge.ts';
 import { withNames } from '../../../sites/paths/remote-files.ts';
 import { isRewind } from './target.ts';
-import type { RunOptions } from './options.ts';
+import type { RunBackup, RunOptions } from './options.ts';
 
 const DAMAGED = 'repository-damaged';
 
-/** What `--snapshot` or `--repo` names. */
-export interface RunBackup {
-  readonly snapshot: SnapshotFileReport | null;
-  readonly fetched?: FetchedBackup;
-}
+export type { RunBackup };
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
+  if (options.drill !== undefined) return options.drill.backup;
   const { snapshot: file, repo, identity, timeline, beforeMs, until, overrides = [] } = options;
   refuseRepositoryWithLog(file);
   if (file !== undefined) {

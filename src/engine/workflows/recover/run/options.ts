@@ -8,7 +8,14 @@ import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { ServerHints } from '../../../sites/servers/find-server.ts';
 import type { Change } from '../../../operations/change/change.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
-import type { RunBackup } from './backup.ts';
+import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { FetchedBackup } from '../../repository/fetch.ts';
+
+/** What `--snapshot` or `--repo` names. */
+export interface RunBackup {
+  readonly snapshot: SnapshotFileReport | null;
+  readonly fetched?: FetchedBackup;
+}
 
 export interface RunOptions {
   readonly hosts: readonly Host[];

@@ -26,6 +26,7 @@ import {
   whyRebuildIsGone,
 } from './earlier-run.ts';
 import { withFirstLoss } from './first-loss.ts';
+import { findLeftDrill, NO_DRILL } from './left-drill.ts';
 import { growCluster } from './grow.ts';
 import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
@@ -97,6 +98,7 @@ class Run {
   private backup: RunBackup = { snapshot: null };
   private records = NO_RECORDS;
   private earlierLoss: StatedLoss | null = null;
+  private leftDrill = NO_DRILL;
   private isBegun = false;
   private serversNow: RunReport['serversNow'];
   private readonly startedAt = new Date().toISOString();
@@ -110,8 +112,7 @@ class Run {
     this.backup = await openBackup(this.options);
     const isFinal = isConfirmed || within !== undefined;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
-    const isIdle = first.course.hosts.every(({ action }) => action === 'keep');
-    const hasWork = first.course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
+    const hasWork = this.hasWork(first.course);
     const isRebuild = first.course.source !== null;
     const begun = this.runCase.journal.rebuild;
     const isHealthy = !hasWork && first.course.situation === 'healthy';
@@ -150,6 +151,11 @@ class Run {
     this.change = null;
   }
 
+  private hasWork({ conflict, hosts }: Course): boolean {
+    const isIdle = hosts.every(({ action }) => action === 'keep') && this.leftDrill.clear === null;
+    return conflict === null && (!isIdle || this.runCase.journal.isOpen);
+  }
+
   /** Returns the hosts that cannot be reached. */
   private async lockReachable(known: readonly HostError[] = []): Promise<HostError[]> {
     const { within, onWait: progress, onWarning: warn } = this.options;
@@ -173,7 +179,8 @@ class Run {
     const survey = await surveyHosts(options, missing, {
       meanwhile: (host) => readAhead(host, this.runCase, options),
       isRebuilt: async (hosts) => {
-        await this.followRecord(hosts);
+        const servers = hosts.map(({ server }) => server);
+        [this.leftDrill] = await Promise.all([findLeftDrill(servers, options), this.followRecord(hosts)]);
         return this.runCase.journal.rebuild !== null;
       },
     });
@@ -185,9 +192,13 @@ class Run {
     const { journal } = this.runCase;
     const { forecast, course: decided } = withFirstLoss(chosen, this.runCase);
     this.earlierLoss ??= await findUnrecordedRebuild(decided, journal, this.records);
-    const notices = [...others, ...this.notices, ...describeOldRun(journal, new Date())];
+    const notices = [...this.leftDrill.notices, ...others, ...this.notices, ...describeOldRun(journal, new Date())];
     const course = { ...decided, risks: [...notices, ...decided.risks, ...forecast.warnings] };
-    const drafted = { ...previewCourse({ course, forecast }, survey, journal, options), startedAt: this.startedAt };
+    const drafted = {
+      ...previewCourse({ course, forecast }, survey, journal, options),
+      ...(this.leftDrill.clear !== null && { clearsDrill: true as const }),
+      startedAt: this.startedAt,
+    };
     const { confirm, discarded } = judgeRepetition(drafted, journal, this.records);
     const extend = <T extends StatedLoss>(loss: T): T => ({ ...loss, lines: [...loss.lines, ...discarded] });
     const preview = withEarlierLoss({ ...drafted, confirm, loss: extend(drafted.loss) }, this.earlierLoss);
@@ -197,6 +208,7 @@ class Run {
   /** Another operator may have begun, continued or finished the run. */
   private async followRecord(hosts: readonly SurveyedHost[]): Promise<void> {
     const { options } = this;
+    if (options.drill !== undefined) return;
     this.records = await readRecords(await placesBeside(hosts.map(({ server }) => server)));
     if (options.within === undefined) {
       this.runCase.close();
@@ -237,7 +249,8 @@ class Run {
     }
     refuseOtherTarget(this.runCase.journal, options);
     refuseOtherSnapshot(this.runCase.journal, backup.snapshot, options.repo);
-    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
+    const replace = [...new Set([...(options.replace ?? []), ...this.leftDrill.replaced])];
+    const chosen = await chooseCourse({ survey, runCase: this.runCase, options: { ...options, replace }, ...backup });
     const { journal } = this.runCase;
     const isLeft = wasFinishedByOthers(journal, chosen.course)
       ? this.closeCase()
@@ -301,7 +314,7 @@ class Run {
     const runId = journal.isOpen ? journal.all('confirmed')[0]?.runId : undefined;
     journal.note({
       event: 'confirmed',
-      runId: runId ?? newRunId(),
+      runId: runId ?? options.drill?.runId ?? newRunId(),
       by: operatorName(),
       preview,
       targets: options.hosts.map(({ target }) => target),
@@ -322,7 +335,9 @@ class Run {
     const steps = new Steps(runCase, options, change.gate, checkJoins, () => record.write());
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
-      if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
+      const { clear } = this.leftDrill;
+      if (source !== undefined) await rebuildCluster(steps, { survey, course, pick, beforeStart: clear }, source);
+      else await clear?.();
       const health = await growCluster(steps, course);
       const [pods, returned] = await Promise.all([awaitReadyPods(survey, true), describeReturnedVoters(course)]);
       const state = judgeOutcome(health, preview.voters.wanted);
@@ -334,7 +349,7 @@ class Run {
       const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
       const report = { ...incident, risks: [...returned, ...incident.risks] };
       await keepReport(report, options.tool);
-      return { ...report, changed: course.hosts.some(({ action }) => action !== 'keep') };
+      return { ...report, changed: clear !== null || course.hosts.some(({ action }) => action !== 'keep') };
     } catch (error) {
       this.serversNow = await observeServers(course);
       await record.end(true).catch(() => {});

@@ -1,0 +1,144 @@
+// One attempt of a restore drill: its clock, what it has learnt so far, and its place in the history of the repository.
+import { randomBytes } from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { CorruptDataError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
+import { FINISHED_CHECK, OWN_CHECK_PREFIX } from '../../../model/drill-names.ts';
+import type { DrillRecord, DrillRestore, FollowUp, ReportHost } from '../../../model/drill-record.ts';
+import type { Finding } from '../../../model/finding.ts';
+import { HostError } from '../../../sites/host.ts';
+import { beginDrillAttempt, type DrillAttempt } from '../../repository/attempts/drill.ts';
+import { unlessFailed } from '../../../live/failures.ts';
+import { readCatalog } from '../../repository/catalog.ts';
+import type { ObjectStore } from '../../repository/object-store.ts';
+import { openRepository } from '../../repository/open.ts';
+import { Recorder } from '../timeline.ts';
+import { type Download, download } from './download.ts';
+import { kindOfPoint } from './point.ts';
+import { buildRestoreRecord, type Failure } from './record.ts';
+import { nameSource, type RestoreRequest } from './request.ts';
+
+const UNKNOWN = 'unknown';
+const INTACT_CHECK = 'the backup is intact';
+/** These say nothing about the backup, or about a recovery from it. */
+const NO_VERDICT = ['cut-unproven', 'target-in-use', 'hosts-locked'];
+
+export interface RestoreResult {
+  readonly record: DrillRecord;
+  readonly findings: readonly Finding[];
+  /** What has ended the drill early, or null. */
+  readonly error: unknown;
+}
+
+export class RestoreAttempt {
+  readonly recorder: Recorder;
+  readonly drillId: string;
+  readonly restore: DrillRestore;
+  product = UNKNOWN;
+  hosts: ReportHost[] = [];
+  /** What the drill leaves out, as sentences. */
+  readonly notTested: string[] = [];
+  /** When the last check had passed. */
+  passedAtMs: number | null = null;
+  private backup: Download | null = null;
+  private failure: (Failure & { readonly error: unknown }) | null = null;
+
+  private constructor(
+    private readonly request: RestoreRequest,
+    private readonly store: ObjectStore | null,
+    private readonly history: DrillAttempt | null,
+    place: DrillRestore['place'],
+  ) {
+    this.recorder = new Recorder(undefined, request.onPhase);
+    this.recorder.setZero(0, 'the download begins');
+    this.drillId = history?.drillId ?? `${new Date().toISOString().slice(0, 10)}-${randomBytes(4).toString('hex')}`;
+    const unknown = { snapshot: null, reached: null, keys: null, cut: null };
+    const cleanUp = { isDone: true, detail: 'no data was restored' };
+    this.restore = { source: nameSource(request), point: kindOfPoint(request), place, cleanUp, ...unknown };
+  }
+
+  /** Starts the clock. */
+  static async begin(request: RestoreRequest, place: DrillRestore['place']): Promise<RestoreAttempt> {
+    const store = request.repo === undefined ? null : await openRepository(request.repo);
+    const options = { tool: request.tool, isChosenPoint: kindOfPoint(request) !== 'latest', place };
+    return new RestoreAttempt(request, store, store && (await beginDrillAttempt(store, options)), place);
+  }
+
+  get runId(): string {
+    return `drill-${this.drillId}`;
+  }
+
+  /**
+   * Runs the part of the drill that is measured, and keeps the error that ends it.
+   * @param work Is given a private directory on this machine, which is removed afterwards.
+   */
+  async measure(work: (backup: Download, directory: string) => Promise<void>): Promise<void> {
+    const directory = directoryOf(this.request, this.runId);
+    try {
+      makePrivateDirectory(directory);
+      await work(await this.recorder.phase('download', () => this.download(directory)), directory);
+    } catch (error) {
+      const isWay = error instanceof HostError || (error instanceof UnreachableError && this.backup === null);
+      const isOwn = error instanceof UsageError || (error instanceof RefusedError && NO_VERDICT.includes(error.rule));
+      const isVerdict = error instanceof InspectorError && !isWay && !isOwn && !this.request.signal.aborted;
+      const problem = this.request.signal.aborted ? 'it was interrupted' : (error as Error).message;
+      this.recorder.check(FINISHED_CHECK, isVerdict ? false : null, problem);
+      this.failure = { error, problem, verdict: isVerdict ? 'fail' : 'could-not-run' };
+    } finally {
+      fs.rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
+    }
+  }
+
+  private async download(directory: string): Promise<Download> {
+    const backup = (this.backup = await download(this.request, this.store, directory));
+    this.restore.snapshot = backup.stored;
+    this.recorder.check(INTACT_CHECK, backup.flaw === null, backup.flaw ?? `sha256 ${backup.stored.sha256}`);
+    return backup;
+  }
+
+  addOwnCheck(command: string, { ok, detail }: Pick<CheckLine, 'ok' | 'detail'>): void {
+    this.recorder.check(`${OWN_CHECK_PREFIX}${command}`, ok, detail);
+  }
+
+  /** Judges the attempt, and adds it to the history of the repository. */
+  async end(lastFollowUps: readonly FollowUp[]): Promise<RestoreResult> {
+    const { failure, request, backup, recorder } = this;
+    if (this.product === UNKNOWN) this.product = await this.readProduct();
+    const completeAtMs = backup?.completeAtMs ?? null;
+    const record = buildRestoreRecord(this, request, {
+      rpoMs: completeAtMs === null ? null : Math.max(0, recorder.startedAt.getTime() - completeAtMs),
+      failure,
+      lastFollowUps,
+    });
+    await this.history?.end(record, this.classify(record), backup?.fetched?.damage, failure?.error);
+    return { record, findings: this.history?.findings ?? [], error: failure?.error ?? null };
+  }
+
+  /** A drill that has failed early still belongs to the others of its repository. */
+  private async readProduct(): Promise<string> {
+    const catalog = this.store && (await unlessFailed(readCatalog(this.store)));
+    return catalog?.backups[0]?.record.product ?? UNKNOWN;
+  }
+
+  private classify({ verdict }: DrillRecord): Parameters<DrillAttempt['end']>[1] {
+    if (verdict === 'pass') return 'passed';
+    if (verdict === 'could-not-run') return this.request.signal.aborted ? 'interrupted' : 'incomplete';
+    if (this.backup?.flaw != null || this.failure?.error instanceof CorruptDataError) return 'damaged';
+    return this.failure === null ? 'check-failed' : 'failed';
+  }
+}
+
+/** Its name follows from the id, so that the clean-up after a kill finds it. */
+export function directoryOf({ scratch }: Pick<RestoreRequest, 'scratch'>, runId: string): string {
+  return path.resolve(scratch, `raft-inspector-${runId}`);
+}
+
+function makePrivateDirectory(directory: string): void {
+  try {
+    fs.mkdirSync(directory, { mode: 0o700 });
+  } catch (cause) {
+    const problem = `cannot create ${directory} (${(cause as NodeJS.ErrnoException).code})`;
+    throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
+  }
+}

@@ -1,0 +1,228 @@
+// A restore drill on the operator's spare hosts, pods or containers.
+import fs from 'node:fs';
+import path from 'node:path';
+import { CheckFailedError, InspectorError, RefusedError } from '../../../errors.ts';
+import { resultOrError, unlessFailed } from '../../../live/failures.ts';
+import { withConnection } from '../../../live/with-connection.ts';
+import type { CutRecord } from '../../../model/cut-record.ts';
+import type { FollowUp } from '../../../model/drill-record.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
+import type { RestorePlan } from '../../../model/restore-plan.ts';
+import type { RunReport } from '../../../model/run-report.ts';
+import { Change } from '../../../operations/change/change.ts';
+import { identifyServers } from '../../../operations/observe/probes.ts';
+import { withOperatorChecks } from '../../../operations/rehearse/operator-checks.ts';
+import { operatorName } from '../../../operations/steps/operator.ts';
+import { setDataAside } from '../../../sites/data.ts';
+import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { settleAll } from '../../../system/parallel.ts';
+import { listRunEvents } from '../../recover/report/from-run.ts';
+import { directoryOf, RestoreAttempt, type RestoreResult } from './attempt.ts';
+import { findRemains, firstChangeId, removeRemains, stopCopy } from './clean-up.ts';
+import { describeReached, type Download } from './download.ts';
+import { findTargets, type Located, planRestore, prepareRecovery, refuseOpenCut } from './plan.ts';
+import { CHECK_MS, type RestoreRequest, showAllowed, type Targets } from './request.ts';
+import { describeSpare, recordSpare, type Spare } from './spares.ts';
+
+const CUT_CHECK = 'the copy is cut off';
+const CLEAN_CHECK = 'the copy is deleted';
+const ASK_MS = 10_000;
+
+export interface RestoreCalls {
+  readonly lastFollowUps: readonly FollowUp[];
+  /** Is called before the first change, and throws unless the operator agrees. Returns whether it had to ask. */
+  readonly confirm: (plan: RestorePlan) => Promise<boolean>;
+  /** Says whether the targets hold something of a drill now. */
+  readonly onRemains: (areLeft: boolean) => void;
+}
+
+/** @throws {InspectorError} If the drill cannot begin. After that, whatever goes wrong is in the result. */
+export async function restoreOnTargets(
+  request: RestoreRequest,
+  targets: Targets,
+  calls: RestoreCalls,
+): Promise<RestoreResult> {
+  const { onWait: progress, onWarning: warn } = request;
+  const { hosts } = targets;
+  const change = await Change.begin({ command: 'drill run', kind: 'drill', hosts, lock: 'required', progress, warn });
+  try {
+    return await new TargetDrill(request, await findTargets(targets), change, calls).run();
+  } finally {
+    await change.release();
+  }
+}
+
+class TargetDrill {
+  private isCut = false;
+
+  constructor(
+    private readonly request: RestoreRequest,
+    private targets: Located,
+    private readonly change: Change,
+    private readonly calls: RestoreCalls,
+  ) {}
+
+  async run(): Promise<RestoreResult> {
+    const { request, calls } = this;
+    let planned = await planRestore(request, this.targets);
+    if (planned.obstacles[0] !== undefined) throw planned.obstacles[0];
+    const isAsked = await calls.confirm(planned.plan);
+    const { remains } = planned;
+    if (remains !== null) {
+      request.onPhase('clean up after the unfinished drill');
+      await this.removeCopy();
+      if (remains.record !== null)
+        fs.rmSync(directoryOf(request, remains.record.runId), { recursive: true, force: true });
+    }
+    // Anything may have happened while the operator read the plan.
+    if (remains !== null || isAsked) planned = await planRestore(request, this.targets);
+    if (planned.obstacles[0] !== undefined) throw planned.obstacles[0];
+
+    const { plan, spares } = planned;
+    const attempt = await RestoreAttempt.begin(request, plan.place);
+    attempt.product = plan.product;
+    attempt.hosts = spares.map((spare) => ({
+      host: spare.host.name,
+      member: null,
+      address: null,
+      dataDir: spare.host.dataDir,
+      version: null,
+      found: describeSpare(spare),
+      role: 'target',
+    }));
+    await attempt.measure(async (backup, directory) => {
+      const { recorder } = attempt;
+      await recorder.phase('cut off', () => this.cutOff(attempt, spares));
+      await recorder.phase('restore', () => this.recover(attempt, backup, directory));
+      await recorder.phase('check', () => this.check(attempt));
+    });
+    if (this.isCut) await this.cleanUp(attempt);
+    return attempt.end(calls.lastFollowUps);
+  }
+
+  private async cutOff({ recorder, restore, runId }: RestoreAttempt, spares: readonly Spare[]): Promise<void> {
+    const { request } = this;
+    const { servers, cut } = this.targets;
+    const { gate } = this.change;
+    const record: CutRecord = {
+      format: 1,
+      runId,
+      operator: operatorName(),
+      startedAt: recorder.startedAt.toISOString(),
+      spares: await settleAll(spares.map(recordSpare)),
+    };
+    request.signal.throwIfAborted();
+    await gate.confirmLock();
+    this.isCut = true;
+    this.calls.onRemains(true);
+    await cut.impose(servers, request, JSON.stringify(record));
+    const { isProven, detail, exceptions } = await cut.probe(servers, request);
+    restore.cut = { isProven, detail, allowed: [...showAllowed(request), ...exceptions] };
+    recorder.check(CUT_CHECK, isProven || null, detail);
+    const refusal = isProven ? null : refuseOpenCut(servers, request, detail);
+    if (refusal !== null) throw refusal;
+
+    const occupied = servers.filter(({ host }) =>
+      record.spares.some((each) => each.host === host.name && each.hadFiles),
+    );
+    await stopCopy(occupied, gate);
+    await settleAll(
+      occupied.map(({ host, data }) => gate.overwrite(host.name, () => setDataAside(data, firstChangeId(runId)))),
+    );
+  }
+
+  private async recover(attempt: RestoreAttempt, backup: Download, directory: string): Promise<void> {
+    const { request } = this;
+    const { recorder, restore, runId } = attempt;
+    const prepared = await prepareRecovery(request, this.targets, backup, {
+      runId,
+      caseDir: path.join(directory, 'case'),
+      within: this.change,
+      // An interruption takes effect before the next step, or while a step waits.
+      onEvent: (event) => {
+        if (event.endedAt === null) request.signal.throwIfAborted();
+        else recorder.events.push(...listRunEvents([event]));
+        request.onEvent?.(event);
+      },
+      onWait: (text) => {
+        request.signal.throwIfAborted();
+        request.onWait?.(text);
+      },
+    });
+    restore.reached = describeReached(backup, prepared.replay);
+    const report = await prepared.execute();
+    const { healthy, wanted } = report.voters;
+    if (report.state !== 'done')
+      throw new CheckFailedError(`the restore ended with ${healthy} of ${wanted} voters`, '');
+    noteRecovery(attempt, report, backup);
+  }
+
+  private async check(attempt: RestoreAttempt): Promise<void> {
+    const { source, signal } = this.request;
+    const { servers, access } = await this.findServers();
+    const counting = withConnection(access.open(servers), async (cluster) => cluster.contents?.({ timeoutMs: ASK_MS }));
+    const [seen, contents] = await Promise.all([identifyServers(servers, access), unlessFailed(counting)]);
+    attempt.restore.keys = contents?.keys ?? null;
+    attempt.hosts = attempt.hosts.map((row) => {
+      const { state, identity } = seen.find(({ name }) => name === row.host) ?? {};
+      return {
+        ...row,
+        member: state?.name ?? null,
+        address: identity?.address ?? null,
+        version: state?.version ?? null,
+      };
+    });
+    let havePassed = true;
+    const target = { product: (servers[0] as HostServer).product, connection: await access.connection(servers) };
+    if (source.file.checks.length > 0)
+      await withOperatorChecks(target, async (runCheck) => {
+        for (const command of source.file.checks) {
+          const result = await runCheck(command, { timeoutMs: CHECK_MS, signal });
+          signal.throwIfAborted();
+          attempt.addOwnCheck(command, result);
+          havePassed &&= result.ok === true;
+        }
+      });
+    if (havePassed) attempt.passedAtMs = attempt.recorder.nowMs();
+  }
+
+  private async cleanUp({ recorder, restore }: RestoreAttempt): Promise<void> {
+    const failure = await resultOrError(recorder.phase('clean up', () => this.removeCopy(true)));
+    const names = showList(restore.place.names);
+    const detail =
+      failure instanceof InspectorError
+        ? `the copy may still be on ${names}: ${failure.message}`
+        : `the copy was deleted from ${names}, and the cut was lifted`;
+    restore.cleanUp = { isDone: !(failure instanceof InspectorError), detail };
+    recorder.check(CLEAN_CHECK, restore.cleanUp.isDone, detail);
+  }
+
+  /** @param isOwn Set if this command has made the copy, and has held the lock since. */
+  private async removeCopy(isOwn = false): Promise<void> {
+    const { gate } = this.change;
+    this.calls.onRemains(true);
+    await gate.confirmLock();
+    const targets = await this.findServers();
+    const remains = await findRemains(targets).catch(async (error: unknown) => {
+      // A copy that has lost its cut must not go on running.
+      if (isOwn && error instanceof RefusedError) await stopCopy(targets.servers, gate);
+      throw error;
+    });
+    if (remains !== null) await removeRemains(remains, targets, gate, async () => (await this.findServers()).servers);
+    this.calls.onRemains(false);
+  }
+
+  /** A recovery and its undo change the settings. */
+  private async findServers(): Promise<Located> {
+    return (this.targets = await findTargets(this.targets));
+  }
+}
+
+function noteRecovery({ recorder, notTested }: RestoreAttempt, { voters, events }: RunReport, { snapshot }: Download) {
+  const verified = events.findLast(({ step }) => step === 'verify');
+  recorder.check('the restored server serves the backup', true, verified?.detail ?? '');
+  recorder.check('the cluster is at full strength', true, `${voters.healthy} of ${voters.wanted} voters are healthy`);
+  const original = snapshot.confState?.voters.length ?? 0;
+  if (original > voters.wanted)
+    notTested.push(`The copy had ${counted(voters.wanted, 'voter')}, and the cluster of the backup had ${original}.`);
+}

@@ -1,0 +1,167 @@
+// What a restore drill would do on its targets, and what would keep it from that. Nothing is changed here.
+import { hash } from 'node:crypto';
+import path from 'node:path';
+import { refuseSpares } from '../../../cluster/spares.ts';
+import { type InspectorError, RefusedError } from '../../../errors.ts';
+import type { DrillRestore } from '../../../model/drill-record.ts';
+import { mergeForecasts } from '../../../model/forecast.ts';
+import { asSentence } from '../../../model/measure-words.ts';
+import type { RestorePlan } from '../../../model/restore-plan.ts';
+import { checkCommand } from '../../../operations/steps/check-command.ts';
+import { loadCut } from '../../../sites/platforms.ts';
+import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { describeNeeds } from '../../recover/run/backup.ts';
+import { type PreparedRun, prepareRun, type RunOptions } from '../../recover/run/run.ts';
+import { makeDownloadDirectory } from '../../repository/fetch.ts';
+import { openRepository } from '../../repository/open.ts';
+import { findAllServers } from '../staging/drill-hosts.ts';
+import { type CutTargets, findRemains, type Remains } from './clean-up.ts';
+import { describeReached, type Download, download } from './download.ts';
+import { kindOfPoint } from './point.ts';
+import { listLimits, nameSource, type RestoreRequest, showAllowed, type Targets } from './request.ts';
+import { describeSpare, examineSpares, type Spare } from './spares.ts';
+
+/** The targets with their servers. */
+export type Located = Targets & CutTargets;
+
+export interface Planned {
+  readonly plan: RestorePlan;
+  readonly obstacles: readonly InspectorError[];
+  /** Empty while there are remains, because the targets can only be judged without those. */
+  readonly spares: readonly Spare[];
+  readonly remains: Remains | null;
+}
+
+export async function findTargets(targets: Targets): Promise<Located> {
+  const servers = await findAllServers(targets.hosts, targets.hints);
+  return { ...targets, servers, cut: await loadCut(servers) };
+}
+
+/** Examines the targets. It does not open the backup, because that belongs to the time that a drill measures. */
+export async function planRestore(request: RestoreRequest, targets: Located): Promise<Planned> {
+  const { servers, access, cut } = targets;
+  const { checks } = request.source.file;
+  const { product } = servers[0] as HostServer;
+  const [remains, { means, gap, ...ofCut }, ...ofChecks] = await Promise.all([
+    findRemains(targets),
+    cut.forecast(servers, request),
+    ...checks.map((command, at) => checkCommand(command, { what: `check ${at + 1}` })),
+  ]);
+  const spares = remains === null ? await examineSpares(servers, access) : [];
+  // Pods and containers start when they are made, and some products then found a cluster.
+  const mayHaveFounded = servers.some(({ host }) => host.container) || isOverridden(request, 'empty-cluster');
+  const refusals = [refuseSpares(spares, mayHaveFounded), gap === null ? null : refuseOpenCut(servers, request, gap)];
+  const { obstacles, warnings } = mergeForecasts([
+    { obstacles: refusals.filter((refusal) => refusal !== null) },
+    ofCut,
+    ...ofChecks,
+    { warnings: product.server?.startsSealed === true && request.unsealCommand === undefined ? [HAVE_KEYS] : [] },
+  ]);
+  const place = describePlace(targets);
+  const { record = null } = remains ?? {};
+  const plan: RestorePlan = {
+    state: 'preview',
+    confirm: hash('sha256', JSON.stringify(servers.map(({ host }) => host.target).sort())).slice(0, 8),
+    product: product.name,
+    source: nameSource(request),
+    snapshot: null,
+    point: kindOfPoint(request),
+    reached: null,
+    place,
+    hosts: servers.map(({ host, data, service }, at) => ({
+      host: host.name,
+      dataDir: data.dataDir,
+      service: service.title,
+      found: spares[at] === undefined ? 'an unfinished drill' : describeSpare(spares[at]),
+    })),
+    cut: { means, gap, allowed: showAllowed(request) },
+    checks,
+    objectives: listLimits(request),
+    unfinished: record && { operator: record.operator, startedAt: record.startedAt },
+    risks: warnings,
+    obstacles: obstacles.map(({ message, hint }) => ({ message, hint })),
+  };
+  return { plan, obstacles, spares, remains };
+}
+
+const HAVE_KEYS =
+  'The servers start sealed. Have the unseal keys ready or give --unseal-command. With auto-unseal, name the key ' +
+  'service with --allow-address.';
+
+/** Adds the backup to the plan, and the obstacles that `recover run` finds. */
+export async function previewRestore(request: RestoreRequest, named: Targets): Promise<Planned> {
+  const targets = await findTargets(named);
+  const planned = await planRestore(request, targets);
+  if (planned.obstacles.length > 0) return planned;
+  const directory = makeDownloadDirectory(request);
+  const backup = await download(
+    request,
+    request.repo === undefined ? null : await openRepository(request.repo),
+    directory,
+  );
+  const flaw = backup.flaw === null ? [] : [`The drill is going to fail, because ${backup.flaw}.`];
+  const risks = [...flaw, ...planned.plan.risks, ...describeNeeds(backup.snapshot)];
+  const plan = { ...planned.plan, snapshot: backup.stored, risks };
+  if (planned.remains !== null) return { ...planned, plan };
+  // Behind the cut, the join settings lead nowhere.
+  const overrides = [...(request.overrides ?? []), ...(plan.cut.gap === null ? ['joins-other-cluster'] : [])];
+  const own = { runId: 'drill', caseDir: path.join(directory, 'case'), isPreview: true };
+  const prepared = await prepareRecovery({ ...request, overrides }, targets, backup, own);
+  await prepared.release();
+  const obstacles = prepared.conflict === null ? prepared.obstacles : [prepared.conflict];
+  const reached = describeReached(backup, prepared.replay);
+  return {
+    ...planned,
+    obstacles,
+    plan: { ...plan, reached, obstacles: obstacles.map(({ message, hint }) => ({ message, hint })) },
+  };
+}
+
+/** The `recover run` that a disaster would call for these targets. */
+export function prepareRecovery(
+  request: RestoreRequest,
+  { hosts, names, hints, access }: Targets,
+  backup: Download,
+  { runId, ...own }: Pick<RunOptions, 'caseDir' | 'within' | 'isPreview' | 'onEvent' | 'onWait'> & { runId: string },
+): Promise<PreparedRun> {
+  return prepareRun({
+    ...request,
+    ...own,
+    hosts,
+    names,
+    hints,
+    access,
+    until: backup.until,
+    replace: hosts.map(({ name }) => name),
+    targetMembers: hosts.length,
+    rehearsal: request.isRehearsed ? request.server : undefined,
+    dataOnHosts: true,
+    drill: { runId, backup },
+  });
+}
+
+/** Returns the refusal for a copy that would act on the outside world, or null. */
+export function refuseOpenCut(
+  servers: readonly HostServer[],
+  request: RestoreRequest,
+  why: string,
+): RefusedError | null {
+  const { product } = servers[0] as HostServer;
+  const [effect] = product.recovery.restoreEffects ?? [];
+  if (effect === undefined || isOverridden(request, 'cut-unproven')) return null;
+  return new RefusedError(
+    'cut-unproven',
+    `it is not proven that the copy would be cut off: ${why}`,
+    `A restored ${product.title} affects other systems. ${asSentence(effect)} If you have isolated the targets in another way, add --override cut-unproven`,
+  );
+}
+
+function isOverridden({ overrides = [] }: RestoreRequest, rule: string): boolean {
+  return overrides.includes(rule);
+}
+
+function describePlace({ names = {}, servers }: Located): DrillRestore['place'] {
+  if (names.statefulset !== undefined) return { kind: 'statefulset', names: [names.statefulset] };
+  const kind = servers.some(({ host }) => host.container) ? 'containers' : 'hosts';
+  return { kind, names: servers.map(({ host }) => host.name) };
+}

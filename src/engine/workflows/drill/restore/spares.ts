@@ -1,0 +1,49 @@
+// Looks at the targets of a restore drill. It changes nothing.
+import { observeCluster } from '../../../cluster/observe.ts';
+import { judgeHolding, showsClientData, type SpareFacts } from '../../../cluster/spares.ts';
+import { mayHaveFiles } from '../../../cluster/view.ts';
+import type { RecordedSpare } from '../../../model/cut-record.ts';
+import { answersWithoutCase } from '../../../operations/install/read-disk.ts';
+import { hostProbes, type SeenHost } from '../../../operations/observe/probes.ts';
+import { listData } from '../../../sites/data/listing.ts';
+import type { ClusterAccess } from '../../../sites/servers/access.ts';
+import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { settleAll } from '../../../system/parallel.ts';
+
+export interface Spare extends SpareFacts {
+  readonly host: SeenHost;
+}
+
+/** @throws {InspectorError} If one of them cannot be used. */
+export async function examineSpares(servers: readonly HostServer[], access: ClusterAccess): Promise<Spare[]> {
+  if (servers[0] === undefined) return [];
+  const { product } = servers[0];
+  const { hosts, failures } = await observeCluster(servers, hostProbes(access), { depth: 'diagnosis' });
+  if (failures[0] !== undefined) throw failures[0];
+  const answers = answersWithoutCase(hosts, product, access);
+  return settleAll(
+    hosts.map(async (host): Promise<Spare> => {
+      if (showsClientData(host) || !mayHaveFiles(host)) return { host, disk: null };
+      const disk = await answers.disk({ host: host.name });
+      const isUnwritten = product.recovery.foundsWithoutRevision && (await answers.unwritten({ host: host.name }));
+      return { host, disk: { ...disk, isUnwritten } };
+    }),
+  );
+}
+
+export function describeSpare(spare: Spare): string {
+  const holding = { nothing: 'no data', blank: 'no client data', 'client-data': 'client data', unknown: 'unreadable' };
+  return `${spare.host.isRunning ? 'running' : 'stopped'}, ${holding[judgeHolding(spare)]}`;
+}
+
+export async function recordSpare({ host: { name, isRunning, server } }: Spare): Promise<RecordedSpare> {
+  const { files, journals, keyFiles } = await listData(server.data);
+  return {
+    host: name,
+    dataDir: server.data.dataDir,
+    wasRunning: isRunning,
+    hadFiles: files.length > 0,
+    journals: journals.map((journal) => journal.name),
+    keyFiles: keyFiles.map(({ path }) => path),
+  };
+}
