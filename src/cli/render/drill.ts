@@ -2,10 +2,11 @@ import * as history from '../../engine/workflows/drill/history.ts';
 import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import { drillName, isSameDrill } from '../../engine/workflows/drill/page.ts';
-import { objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
+import { drillName, findOperator, isSameDrill } from '../../engine/workflows/drill/page.ts';
+import { keyFactWords, limitWords, objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
+import { listRestoreFacts } from '../../engine/workflows/drill/restore-facts.ts';
 import { obstacleLines } from './obstacles.ts';
-import { capitals, checks, grid, head, paragraphs, table, unwrapped } from './screen.ts';
+import { capitals, checks, grid, head, type Paragraph, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { listOf } from './words.ts';
 import {
@@ -32,12 +33,11 @@ type Measure = (typeof MEASURES)[number];
  * Shows the verdict, the measurements with their limits and previous values, the outages, and the open action items.
  */
 export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], style: Style): Lines {
-  const { scenario, engine, nodes, seed, drillId, objectives, cluster } = record;
-  const members = cluster === null ? `${nodes} processes` : `${nodes} members of ${cluster.id}`;
-  const subject = record.backup?.path ?? `${members}, seed ${seed}`;
-  const context = `${engine}, ${subject}, ${showDuration(record.durationMs)}`;
+  const { scenario, engine, drillId, objectives } = record;
+  const context = `${engine}, ${describeSubject(record)}, ${showDuration(record.durationMs)}`;
   yield* head(style, capitals(record.verdict), `${style.strong(scenario)}  drill ${drillId}`, context);
   yield* paragraphs(style, [['problem', record.problem, style.bad]]);
+  yield* restoreLines(record, style);
   if (record.verdict === 'could-not-run') {
     const areBack = record.checks.some(({ name, ok }) => name === STARTED_AGAIN && ok === true);
     return yield* paragraphs(style, [['members', areBack ? 'all are running again' : null]]);
@@ -50,12 +50,16 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
     const [value, objective] = [shown(name, measuredValue(record, name)), objectiveOf(name)];
     return value && objective ? style[objective.ok ? 'good' : 'bad'](value) : value;
   };
+  const limit = (name: Measure): string | null => {
+    const objective = objectiveOf(name);
+    return objective ? limitWords(objectiveValue(name, objective.limit), objective.isDefault) : null;
+  };
   const date = before?.startedAt.slice(0, 10) ?? '';
   const measured = MEASURES.filter((name) => objectiveOf(name) !== undefined || measuredValue(record, name) !== null);
   yield* table(style, measured, [
     { header: '', cell: (name) => objectiveTitle(name, record.leaderLoss) },
     { header: 'MEASURED', cell: judged, align: 'right' },
-    { header: 'LIMIT', cell: (name) => shown(name, objectiveOf(name)?.limit), align: 'right' },
+    { header: 'LIMIT', cell: limit, align: 'right' },
     {
       header: date,
       cell: (name) => before && shown(name, measuredValue(before, name)),
@@ -64,7 +68,7 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
     },
     { header: '', cell: (name) => style.dim(measureNote(record, name)), drop: 1 },
   ]);
-  if (record.backup === undefined) yield* bars(record, style);
+  if ((record.backup ?? record.restore) === undefined) yield* bars(record, style);
   const hadNoWrites = record.timeline.counts === 'requests';
   const whole = record.checks.find(({ name, ok }) => name === STARTED_AGAIN && ok === true);
   yield* paragraphs(style, [
@@ -82,6 +86,25 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   yield* grid(style, summaryCells(record));
 }
 
+function describeSubject({ restore, backup, cluster, nodes, seed }: DrillRecord): string {
+  const members = cluster === null ? `${nodes} processes` : `${nodes} members of ${cluster.id}`;
+  return restore?.source ?? backup?.path ?? `${members}, seed ${seed}`;
+}
+
+/** The facts on the first screen of the report. */
+function restoreLines(record: DrillRecord, style: Style): string[] {
+  if (record.restore === undefined) return [];
+  const lines = listRestoreFacts(record, record.restore).flatMap(({ sha256, ...fact }): Paragraph[] => {
+    const { name, value } = keyFactWords(fact);
+    const paint = fact.verdict === undefined || fact.verdict.tone === 'good' ? undefined : style[fact.verdict.tone];
+    return [
+      [name.toLowerCase(), value, paint],
+      ['sha256', sha256 ?? null],
+    ];
+  });
+  return paragraphs(style, [...lines, ['run by', findOperator(record) ?? null]]);
+}
+
 export function describeRegression({ measure, measured, median, percent }: history.Regression): string {
   const usual = `the median of earlier runs (${showDuration(median)})`;
   return `${objectiveTitle(measure)} ${showDuration(measured)}, ${percent} % above ${usual}`;
@@ -91,8 +114,10 @@ function measuredValue({ rpo, ...record }: DrillRecord, name: Measure): number |
   return name === 'rpoLost' ? rpo.lost : name === 'rpoDuplicated' ? rpo.duplicated : (record[name] ?? null);
 }
 
-function measureNote({ rpo, objectives, checks: made }: DrillRecord, name: Measure): string {
-  if (name === 'rpoLost') return `of ${rpo.acknowledged} acknowledged${rpo.lost === 0 ? ', all read back' : ''}`;
+function measureNote({ rpo, objectives, checks: made, writesBeforeOutage }: DrillRecord, name: Measure): string {
+  const before = writesBeforeOutage === undefined ? '' : ` (${writesBeforeOutage} before the outage)`;
+  if (name === 'rpoLost')
+    return `of ${rpo.acknowledged} acknowledged${before}${rpo.lost === 0 ? ', all read back' : ''}`;
   if (name === 'rpoDuplicated') return made.find((check) => check.name === IN_DOUBT_CHECK)?.detail ?? '';
   const span = objectives.find((objective) => objective.name === name);
   return (name === 'rtoMs' || name === 'rpoMs') && span?.measured != null ? `${span.from} -> ${span.to}` : '';

@@ -10,6 +10,12 @@ export const OWN_CHECK_PREFIX = 'own check: ';
 
 const GROW = 'grow ';
 
+/** The command of a check of the operator's, or what a repository has kept of it. Null for a check of the tool. */
+export function nameOwnCheck(name: string): string | null {
+  if (name.startsWith(OWN_CHECK_PREFIX)) return name.slice(OWN_CHECK_PREFIX.length);
+  return /^own (check \d+(?:: .*)?)$/.exec(name)?.[1] ?? null;
+}
+
 /** The name of the phase in which these members join the recovered one. */
 export function growPhase(members: readonly string[]): string {
   return `${GROW}${members.join(', ')}`;

@@ -137,6 +137,10 @@ export const drillRecordSchema = z.object({
   rpoMs: z.number().optional(),
   /** Null: the run broke off before the writes were counted. */
   rpo: z.object({ acknowledged: count, lost: count.nullable(), duplicated: count.nullable() }),
+  /** How many of those writes were acknowledged before the service was lost, and were thus at risk. */
+  writesBeforeOutage: count.optional(),
+  /** How the majority was killed. With `one-by-one`, a survivor holds every acknowledged write. */
+  kill: z.enum(['one-by-one', 'at-once']).optional(),
   objectives: z.array(objective),
   phases: z.array(z.object({ name: z.string(), startedAt: z.string(), durationMs: time, ok: z.boolean() })),
   checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable(), detail: z.string() })),
@@ -154,11 +158,28 @@ export const drillRecordSchema = z.object({
   /** The operator's own cluster, and the command that ran the drill there; null: one that was made for the drill. */
   cluster: z.object({ id: z.string(), command: z.string() }).nullable().default(null),
   /** Set for the rehearsal of a snapshot. `cluster` then holds its label and its command. */
-  backup: z.object({ path: z.string(), bytes: count, takenAt: maybeText }).optional(),
+  backup: z
+    .object({
+      path: z.string(),
+      bytes: count,
+      takenAt: maybeText,
+      /** The restored state, and how many entries of the log were replayed. Records up to 0.4.0 do not say. */
+      reached: z
+        .object({
+          index: count.nullable(),
+          time: maybeText,
+          bound: z.enum(['exact', 'before', 'after']).optional(),
+          replayed: count,
+        })
+        .optional(),
+    })
+    .optional(),
   /** Set for a restore drill. `cluster` then holds a label for the source, and the command. */
   restore: restoreSchema.optional(),
   /** Set for the rehearsal of a point or a timeline that the operator chose. It says nothing about the newest state. */
   isChosenPoint: z.boolean().optional(),
+  /** Set if a shipper has started the rehearsal. Only the history of a repository knows that. */
+  isScheduled: z.literal(true).optional(),
   electionMs: z.number().nullable(),
   /**
    * Set if the leader was stopped gracefully, or by a command of the operator's. It may then have handed its role over,

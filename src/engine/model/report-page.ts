@@ -9,12 +9,25 @@ import type {
   ReportHost,
 } from './drill-record.ts';
 
+export type Tone = 'good' | 'bad' | 'caution';
+
+/** A line on the first screen of a report about a backup. */
+export interface KeyFact {
+  name: string;
+  /** The word with which it begins, if it is good or bad news. */
+  verdict?: { text: string; tone: Tone };
+  value: string;
+  sha256?: string;
+}
+
 /** One of the four figures that a manager reads first. */
 export interface ReportTile {
   name: string;
   /** With its unit: `3.8 s`, `0`. */
   measured: string;
   limit: string | null;
+  /** Set if the operator did not set the limit. */
+  isDefault?: true;
   /** Part of the limit that was used, 0 and up; null without a limit. */
   ratio: number | null;
   ok: boolean | null;
@@ -31,6 +44,7 @@ export interface TrendPoint {
   date: string;
   rtoMs: number | null;
   limitMs: number | null;
+  isDefault?: true;
   verdict: 'pass' | 'fail' | 'could-not-run';
 }
 
@@ -50,6 +64,9 @@ export interface ReportPage {
   /** For FAIL: what failed, and the step it belongs to. */
   failure: { text: string; step: number | null } | null;
   tiles: ReportTile[];
+  keyFacts?: KeyFact[];
+  /** Whether the steps and the checks that have passed are folded away on a screen. */
+  isFolded?: true;
   statement: string[];
   /** The recovery time and the data loss, as sentences. */
   measures?: { name: string; value: string }[];

@@ -9,6 +9,7 @@ const [WIDTH, LEFT, RIGHT] = [960, 180, 948];
 const [LANE, TOP, MARK] = [27, 40, 22];
 /** A lane shows only its longest bars, and the writes are merged into a limited number of columns. */
 const [MAX_BARS, MAX_COLUMNS] = [40, 400];
+const MAX_PHASE_LANES = 16;
 
 /**
  * The height of a member's bar, in the order of the legend. The less a member does for the cluster, the lower its bar,
@@ -30,8 +31,9 @@ export function timelineChart(timeline: DrillTimeline): Markup {
   const lanes = buildLanes(timeline);
   const end = TOP + lanes.length * LANE;
   const bottom = end + (timeline.writes.length > 0 ? 108 : 0);
+  const top = timeline.ticks.length > 0 ? 0 : TOP - 4;
   return markup`<figure><div class="scroll">
-<svg class="chart" viewBox="0 0 ${WIDTH} ${bottom + 40}" role="group" aria-label="Time line, also in the tables below">
+<svg class="chart" viewBox="0 ${top} ${WIDTH} ${bottom + 40 - top}" role="group" aria-label="Time line, also in the tables below">
 ${timeAxis(timeline, x, bottom)}${marks(timeline, x, bottom)}
 ${lanes.map((lane, at) => laneRow(lane, x, TOP + at * LANE))}
 ${when(timeline.writes.length > 0, () => writesRow(timeline, x, end))}
@@ -49,6 +51,19 @@ function durationMs({ fromMs, toMs }: { fromMs: number; toMs: number }): number 
 }
 
 function buildLanes({ brackets, phases, lanes }: DrillTimeline): Lane[] {
+  // With nothing else to draw, each phase has room for its name and its length.
+  if (brackets.length + lanes.length === 0 && phases.length <= MAX_PHASE_LANES)
+    return phases.map((bar) => ({
+      name: bar.name,
+      bars: [
+        {
+          ...bar,
+          cssClass: bar.ok ? 'stage' : 'outage',
+          height: 18,
+          word: `${secondsWords(durationMs(bar))}${bar.ok ? '' : ', failed'}`,
+        },
+      ],
+    }));
   const outages = [...new Set(brackets.map((bracket) => bracket.name))].map((name) => {
     const all = brackets.filter((bracket) => bracket.name === name);
     const cssClass = name === NO_SERVICE ? 'outage' : 'bracket';
@@ -92,7 +107,7 @@ ${when(fits, () => markup`<text class="word" x="${start + 7}" y="${y + 15}">${ba
   return markup`<text class="lane" x="${LEFT - 10}" y="${y + 15}" text-anchor="end">${label}</text>${pieces}`;
 }
 
-function rect(cssClass: string, x: number, middle: number, width: number, height: number): Markup {
+export function rect(cssClass: string, x: number, middle: number, width: number, height: number): Markup {
   return markup`<rect class="${cssClass}" x="${x}" y="${middle - height / 2}" width="${width}" height="${height}" rx="2"/>`;
 }
 

@@ -1,8 +1,8 @@
 import crypto from 'node:crypto';
-import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.ts';
+import { APPLIED, type KeyFact, type ReportPage, type ReportTile } from '../model/report-page.ts';
 import { timelineChart } from './chart.ts';
 import { clip, type Markup, markup, NOTHING, when, capped, round } from './markup.ts';
-import { buildSections, type Block, type Cell, type Section, type Table } from './sections.ts';
+import { buildSections, hasFailed, type Block, type Cell, type Section, type Table } from './sections.ts';
 import { styleSheet } from './style.ts';
 import { headFacts, summaryOf, tileWord, verdictTone } from './words.ts';
 import { printableLines } from '../model/control-characters.ts';
@@ -19,13 +19,31 @@ const MAX_SUMMARY_CHARACTERS = 1500;
  */
 export function renderHtml(given: ReportPage): string {
   const page: ReportPage = { ...truncateStrings({ ...given, source: null }, MAX_CHARACTERS), source: given.source };
-  const { kind, verdict, title, failure, timeline } = page;
+  const { kind, verdict, title, failure, timeline, keyFacts = [] } = page;
   const tone = verdictTone(verdict);
   const step = failure?.step == null ? NOTHING : markup` <a href="#step-${failure.step}">Step ${failure.step}</a>`;
   const sections = buildSections(page);
   const chart = timeline === null ? NOTHING : timelineChart(timeline);
   const sentences = truncateStrings(summaryOf(given), MAX_SUMMARY_CHARACTERS).map(pair);
-  const css = styleSheet(`${kind} ${page.id}`);
+  const body = markup`<header class="band v-${tone}${when(keyFacts.length > 0, () => markup` dense`)}">
+<div class="head"><p class="stamp${when(verdict === APPLIED || verdict === 'PARTLY RECOVERED', () => markup` long`)}">${verdict}</p>
+<div><p class="kind">Recovery ${kind === 'drill' ? 'drill' : 'report'}</p><h1>${title}</h1></div></div>
+${failure === null ? NOTHING : markup`<p class="failure">${failure.text}${step}</p>`}
+<dl class="facts">${headFacts(page).map(pair)}</dl>
+<div class="tiles">${page.tiles.map((figures) => tile(figures, kind))}</div>
+${when(keyFacts.length > 0, () => markup`<dl class="key-facts">${keyFacts.map(keyFact)}</dl>`)}
+</header>
+<nav class="sticky v-${tone}" aria-label="Sections"><b>${verdict}</b><span class="of">${title}</span>
+<span class="links">${sections.map((part) => markup`<a href="#${part.id}">${part.title}</a> `)}</span></nav>
+<main>
+<section id="statement"><h2 class="sr">In short</h2><dl>${sentences}</dl></section>
+${sections.map((part) => section(part, part.id === 'timeline' ? chart : NOTHING))}</main>`;
+  return renderDocument(`${verdict} ${title} ${page.id}`, `${kind} ${page.id}`, body);
+}
+
+/** Puts a body into a page with the style sheet and its policy. `footer` is printed on every sheet. */
+export function renderDocument(title: string, footer: string, body: Markup): string {
+  const css = styleSheet(footer);
   const hash = crypto.createHash('sha256').update(css).digest('base64');
   const policy = `default-src 'none'; style-src 'sha256-${hash}'; base-uri 'none'; form-action 'none'`;
   const head = markup`<!doctype html>
@@ -36,48 +54,37 @@ export function renderHtml(given: ReportPage): string {
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <meta name="referrer" content="no-referrer">
-<title>${verdict} ${title} ${page.id}</title>
-`;
-  const body = markup`</head>
-<body>
-<header class="band v-${tone}">
-<div class="head"><p class="stamp${when(verdict === APPLIED || verdict === 'PARTLY RECOVERED', () => markup` long`)}">${verdict}</p>
-<div><p class="kind">Recovery ${kind === 'drill' ? 'drill' : 'report'}</p><h1>${title}</h1></div></div>
-${failure === null ? NOTHING : markup`<p class="failure">${failure.text}${step}</p>`}
-<dl class="facts">${headFacts(page).map(pair)}</dl>
-<div class="tiles">${page.tiles.map((figures) => tile(figures, kind))}</div>
-</header>
-<nav class="sticky v-${tone}" aria-label="Sections"><b>${verdict}</b><span class="of">${title}</span>
-<span class="links">${sections.map((part) => markup`<a href="#${part.id}">${part.title}</a> `)}</span></nav>
-<main>
-<section id="statement"><h2 class="sr">In short</h2><dl>${sentences}</dl></section>
-${sections.map((part) => section(part, part.id === 'timeline' ? chart : NOTHING))}</main>
-</body>
-</html>
+<title>${title}</title>
 `;
   // The style sheet is inserted unescaped, because its hash covers exactly these bytes. Its footer is sanitised.
-  return `${head.text}<style>${css}</style>\n${body.text}`;
+  return `${head.text}<style>${css}</style>\n</head>\n<body>\n${body.text}\n</body>\n</html>\n`;
+}
+
+function keyFact({ name, verdict, value, sha256 }: KeyFact): Markup {
+  const word = verdict === undefined ? NOTHING : markup`<b class="${verdict.tone}">${verdict.text}.</b> `;
+  const digest = sha256 === undefined ? NOTHING : markup`<small>SHA-256 <code>${sha256}</code></small>`;
+  return markup`<div><dt>${name}</dt><dd>${word}${value}${digest}</dd></div>`;
 }
 
 /** Renders one headline figure: the number, its unit, and how much of its limit it used. */
-function tile(figures: ReportTile, kind: ReportPage['kind']): Markup {
+export function tile(figures: ReportTile, kind: ReportPage['kind']): Markup {
   const { name, measured, ratio, change, note } = figures;
   const [, number = measured, unit] = /^([−+-]?[\d.]+)\s+(of \d+|\D+)$/.exec(measured) ?? [];
   const word = tileWord(figures);
-  const limit = figures.limit === null ? 'no limit' : `limit ${figures.limit}`;
-  const earlier = kind === 'drill' ? 'no earlier value' : '';
+  const limit = figures.limit === null ? 'no limit' : `${figures.isDefault ? 'default ' : ''}limit ${figures.limit}`;
+  // A real recovery was not planned, so it has no limits. Neither has a figure that only has a note.
+  const hasBar = figures.limit !== null || (kind === 'drill' && note === undefined);
+  const earlier = hasBar && kind === 'drill' && note === undefined ? 'no earlier value' : '';
   const since = change === null ? earlier : `${change.replace(/^-/, '−')} since the last run`;
-  // A real recovery was not planned, so it has no limits.
-  const hasBar = kind === 'drill' || figures.limit !== null;
   return markup`<div class="tile t-${word.split(' ')[0] ?? ''}"><h2>${name}</h2>
 <p class="measured">${number}${unit === undefined ? NOTHING : markup`<small>${unit}</small>`}</p>
-${note === undefined ? NOTHING : markup`<p class="change">${note}</p>`}${hasBar ? limitBar(ratio, `${name}: ${measured}, ${limit}`) : NOTHING}
+${hasBar ? limitBar(ratio, `${name}: ${measured}, ${limit}`) : NOTHING}
 ${when(hasBar, () => markup`<p class="limit">${limit} <b>${word}</b></p>`)}
-${when(since !== '', () => markup`<p class="change">${since}</p>`)}</div>`;
+${note === undefined ? NOTHING : markup`<p class="change">${note}</p>`}${when(since !== '', () => markup`<p class="change">${since}</p>`)}</div>`;
 }
 
 /** Truncates every string in a value to a length that fits on a page. */
-function truncateStrings<T>(value: T, most: number): T {
+export function truncateStrings<T>(value: T, most: number): T {
   return mapStrings(value, (text) => clip(text, most));
 }
 
@@ -109,7 +116,7 @@ function block(given: Block): Markup {
   }
 }
 
-function pair({ name, value }: { name: string; value: string }): Markup {
+export function pair({ name, value }: { name: string; value: string }): Markup {
   return markup`<div><dt>${name}</dt><dd>${value}</dd></div>`;
 }
 
@@ -125,7 +132,9 @@ function renderTable(table: Table): Markup {
     return markup`<tr${id}${when(hasFailed(row), () => markup` class="missed"`)}>${cells}</tr>`;
   });
   const head = table.head.map((heading, at) => markup`<th${isNumber(at)}>${heading}</th>`);
-  return markup`<div class="list ${table.name}-table">
+  // The table follows the element, and is not inside it, because older browsers cannot unfold that for printing.
+  const fold = table.folded === undefined ? NOTHING : markup`<details><summary>${table.folded}</summary></details>`;
+  return markup`${fold}<div class="list ${table.name}-table">
 <table><thead><tr>${head}</tr></thead><tbody>${rows}</tbody></table>
 ${rest(table.rows, table.most, table.of)}</div>`;
 }
@@ -138,10 +147,6 @@ function cell(given: string | Cell): Markup {
   const toned = tone === undefined ? linked : markup`<b class="${tone}">${linked}</b>`;
   const bar = ratio == null ? NOTHING : limitBar(ratio, text);
   return markup`${bar}${toned}${note === undefined ? NOTHING : markup`<small>${note}</small>`}`;
-}
-
-function hasFailed(row: readonly (string | Cell)[]): boolean {
-  return row.some((cell) => typeof cell !== 'string' && cell.tone === 'bad');
 }
 
 function rest(all: readonly unknown[], most: number, of: string): Markup {

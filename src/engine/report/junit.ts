@@ -1,6 +1,6 @@
 import type { ReportPage } from '../model/report-page.ts';
 import { type Markup, markup, NOTHING } from './markup.ts';
-import { objectiveTitle, objectiveValue } from './words.ts';
+import { keyFactWords, limitWords, objectiveTitle, objectiveValue } from './words.ts';
 
 interface TestCase {
   name: string;
@@ -38,10 +38,10 @@ ${filled.map(({ name, cases }) => renderSuite(page, name, cases))}</testsuites>
 }
 
 function objectiveCases({ objectives, verdict }: ReportPage): TestCase[] {
-  return objectives.map(({ name, ok, measured, limit, from, to }) => ({
+  return objectives.map(({ name, ok, measured, limit, isDefault, from, to }) => ({
     name: objectiveTitle(name),
     ok: !ok && measured === null && verdict === 'COULD NOT RUN' ? null : ok,
-    message: `measured ${objectiveValue(name, measured)}, limit ${objectiveValue(name, limit)}, from ${from} to ${to}`,
+    message: `measured ${objectiveValue(name, measured)}, limit ${limitWords(objectiveValue(name, limit), isDefault)}, from ${from} to ${to}`,
     seconds: name.endsWith('Ms') && measured !== null ? measured / 1000 : 0,
   }));
 }
@@ -60,14 +60,19 @@ function stepCases({ steps }: ReportPage): TestCase[] {
   });
 }
 
-function renderSuite({ id, title, verdict }: ReportPage, name: string, cases: readonly TestCase[]): Markup {
+function renderSuite(page: ReportPage, name: string, cases: readonly TestCase[]): Markup {
+  const { id, title, verdict, facts, keyFacts } = page;
+  const about = keyFacts === undefined ? [] : [...facts, ...keyFacts.map(keyFactWords)];
+  const properties = [{ name: 'id', value: id }, { name: 'verdict', value: verdict }, ...about].map(
+    (fact) => markup`<property name="${fact.name}" value="${fact.value}"/>`,
+  );
   const classname = `${title}.${name}`;
   const rows = cases.map((test) => {
     const place = markup`classname="${classname}" name="${test.name}" time="${test.seconds.toFixed(3)}"`;
     return markup`    <testcase ${place}>${outcome(test)}</testcase>\n`;
   });
   return markup`  <testsuite name="${classname}"${counts(cases)}>
-    <properties><property name="id" value="${id}"/><property name="verdict" value="${verdict}"/></properties>
+    <properties>${properties}</properties>
 ${rows}  </testsuite>
 `;
 }

@@ -1,7 +1,7 @@
 import { mdBlock, mdCode, mdTable, mdText } from '../model/markdown-text.ts';
 import type { ReportPage } from '../model/report-page.ts';
 import { type Block, type Cell, buildSections } from './sections.ts';
-import { headFacts, summaryOf, tileWord } from './words.ts';
+import { headFacts, keyFactWords, limitWords, summaryOf, tileWord } from './words.ts';
 
 /**
  * Renders a report as Markdown for a ticket or a repository. It has the order of the HTML page, but is not truncated.
@@ -20,7 +20,7 @@ function head(page: ReportPage): string[] {
   const tiles = page.tiles.map((tile) => [
     mdText(tile.name),
     `**${mdText(tile.measured)}**`,
-    tile.limit === null ? '-' : mdText(tile.limit),
+    tile.limit === null ? '-' : mdText(limitWords(tile.limit, tile.isDefault)),
     tileWord(tile).replace('missed', '**MISSED**') || '-',
     tile.change === null ? '-' : mdText(tile.change),
   ]);
@@ -34,7 +34,9 @@ function head(page: ReportPage): string[] {
     '',
     ...mdTable(['', 'measured', 'limit', '', 'since the last run'], tiles, [1, 2, 4]),
     '',
-    ...summaryOf(page).map(({ name, value }) => `- ${name === '' ? '' : `**${mdText(name)}.** `}${mdText(value)}`),
+    ...[...(page.keyFacts ?? []).map(keyFactWords), ...summaryOf(page)].map(
+      ({ name, value }) => `- ${name === '' ? '' : `**${mdText(name)}.** `}${mdText(value)}`,
+    ),
     '',
   ];
 }
@@ -49,6 +51,7 @@ function block(given: Block): string[] {
       return [...(given.title === null ? [] : [`### ${mdText(given.title)}`, '']), ...mdBlock(given.text), ''];
     case 'table':
       return [
+        ...(given.folded === undefined ? [] : [`${mdText(given.folded)}:`, '']),
         ...mdTable(
           given.head.map(mdText),
           given.rows.map((row) => row.map(cell)),

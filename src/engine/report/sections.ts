@@ -1,13 +1,13 @@
 import type { DrillTimeline, ReportHost } from '../model/drill-record.ts';
 import { showTime, counted } from '../model/measure-words.ts';
-import type { ReportPage } from '../model/report-page.ts';
+import type { ReportPage, Tone } from '../model/report-page.ts';
 import {
+  limitWords,
   NOT_MEASURED,
   objectiveTitle,
   objectiveValue,
   offsetWords,
   secondsWords,
-  type Tone,
   writesWords,
 } from './words.ts';
 
@@ -35,6 +35,8 @@ export interface Table {
   of: string;
   /** The maximum number of rows on an HTML page. */
   most: number;
+  /** If it is set, a screen shows only these words until the reader unfolds the table. */
+  folded?: string;
 }
 
 export type Block =
@@ -50,27 +52,33 @@ export interface Section {
   blocks: Block[];
 }
 
-const good = (text: string): Cell => ({ text, tone: 'good' });
-const bad = (text: string): Cell => ({ text, tone: 'bad' });
-const caution = (text: string): Cell => ({ text, tone: 'caution' });
+export const good = (text: string): Cell => ({ text, tone: 'good' });
+export const bad = (text: string): Cell => ({ text, tone: 'bad' });
+export const caution = (text: string): Cell => ({ text, tone: 'caution' });
 
 /** The maximum number of states that a member's row lists. */
 const MOST_SPANS = 10;
+/** A table that can be folded away has room for more rows. */
+const MOST_FOLDED = 200;
 
 /** Returns the sections of a report that are not empty, in reading order. */
 export function buildSections(page: ReportPage): Section[] {
   const sections: Section[] = [
     { id: 'hosts', title: 'Hosts', blocks: [hosts(page)] },
-    { id: 'timeline', title: 'Timeline', blocks: page.timeline === null ? [] : timeline(page.timeline) },
+    { id: 'timeline', title: 'Timeline', blocks: page.timeline === null ? [] : timeline(page.timeline, page) },
     { id: 'objectives', title: 'Objectives', blocks: [objectives(page)] },
     { id: 'decision', title: 'Decision', blocks: [{ kind: 'lines', title: null, text: page.decision.join('\n') }] },
-    { id: 'steps', title: 'Steps', blocks: [steps(page), events(page)] },
+    { id: 'steps', title: 'Steps', blocks: [steps(page), events(page)].map((all) => foldUnlessFailed(all, page)) },
     { id: 'checks', title: 'Checks', blocks: checks(page) },
     { id: 'follow-ups', title: 'Follow-ups', blocks: [followUps(page)] },
     { id: 'trend', title: 'Trend', blocks: page.trend === null ? [] : trend(page.trend) },
     { id: 'provenance', title: 'Provenance', blocks: provenance(page) },
-    { id: 'sign-off', title: 'Sign-off', blocks: [signOff(page)] },
+    { id: 'sign-off', title: 'Sign-off', blocks: [signOff(page.kind === 'drill' ? 'run by' : 'recovered by')] },
   ];
+  return withoutEmpty(sections);
+}
+
+export function withoutEmpty(sections: readonly Section[]): Section[] {
   return sections
     .map((section) => ({ ...section, blocks: section.blocks.filter((block) => !isEmpty(block)) }))
     .filter((section) => section.blocks.length > 0);
@@ -81,11 +89,31 @@ function isEmpty(block: Block): boolean {
   return block.kind === 'facts' ? block.facts.length === 0 : block.text === '';
 }
 
-function table(name: string, of: string, head: string[], numbers: number[], rows: Table['rows'], most = 40): Table {
+export function table(
+  name: string,
+  of: string,
+  head: string[],
+  numbers: number[],
+  rows: Table['rows'],
+  most = 40,
+): Table {
   return { kind: 'table', name, of, head, numbers, rows, most };
 }
 
-function timeline(given: DrillTimeline): Block[] {
+export function hasFailed(row: readonly (string | Cell)[]): boolean {
+  return row.some((cell) => typeof cell !== 'string' && cell.tone === 'bad');
+}
+
+/** A step that has failed is understood only among the others. */
+function foldUnlessFailed(steps: Table, { isFolded }: ReportPage): Table {
+  if (isFolded !== true) return steps;
+  const whole = { ...steps, most: MOST_FOLDED };
+  return steps.rows.some(hasFailed)
+    ? whole
+    : { ...whole, folded: `${counted(steps.rows.length, steps.of.slice(0, -1))}, none failed` };
+}
+
+function timeline(given: DrillTimeline, page: ReportPage): Block[] {
   const times = ({ fromMs, toMs }: { fromMs: number; toMs: number }): string[] => [
     offsetWords(fromMs),
     offsetWords(toMs),
@@ -115,7 +143,7 @@ function timeline(given: DrillTimeline): Block[] {
   ];
   return [
     { kind: 'text', text: `Times are relative to ${given.zeroAt} (${given.zeroIs}).` },
-    table('stretches', 'periods', ['period', 'from', 'to', 'length'], [1, 2, 3], stretches, 24),
+    foldUnlessFailed(table('stretches', 'periods', ['period', 'from', 'to', 'length'], [1, 2, 3], stretches, 24), page),
     table('ticks', 'commands and faults', ['no.', 'at', 'kind', 'what'], [0, 1], ticks, 24),
     table('lanes', 'members', ['member', 'states'], [], lanes, 12),
   ];
@@ -124,7 +152,7 @@ function timeline(given: DrillTimeline): Block[] {
 function objectives(page: ReportPage): Table {
   const rows = page.objectives.map((objective) => [
     objectiveTitle(objective.name, page.leaderLoss),
-    objectiveValue(objective.name, objective.limit),
+    limitWords(objectiveValue(objective.name, objective.limit), objective.isDefault),
     objectiveValue(objective.name, objective.measured),
     objective.ok ? good('met') : bad('MISSED'),
     `${objective.from} → ${objective.to}`,
@@ -185,7 +213,7 @@ function events({ events: all = [] }: ReportPage): Table {
   return table('events', 'steps', ['time (UTC)', 'took', 'host', 'step', ''], [1], rows, 60);
 }
 
-function checks({ checks: all }: ReportPage): Block[] {
+function checks({ checks: all, isFolded }: ReportPage): Block[] {
   const count = (ok: boolean | null): number => all.filter((check) => check.ok === ok).length;
   const notRun = count(null) === 0 ? '' : `, ${count(null)} not run`;
   const rows = all.map(({ name, ok, detail }) => [
@@ -193,9 +221,16 @@ function checks({ checks: all }: ReportPage): Block[] {
     name,
     detail === '' ? '-' : detail,
   ]);
+  const list = (shown: Table['rows']): Table => table('checks', 'checks', ['', 'check', 'found'], [], shown);
+  if (isFolded !== true)
+    return [
+      { kind: 'text', text: all.length === 0 ? '' : `${count(true)} of ${all.length} passed${notRun}` },
+      list(rows),
+    ];
+  const passed = rows.filter((_, at) => all[at]?.ok === true);
   return [
-    { kind: 'text', text: all.length === 0 ? '' : `${count(true)} of ${all.length} passed${notRun}` },
-    table('checks', 'checks', ['', 'check', 'found'], [], rows),
+    list(rows.filter((row) => !passed.includes(row))),
+    { ...list(passed), most: MOST_FOLDED, folded: `${counted(passed.length, 'check')} passed` },
   ];
 }
 
@@ -218,7 +253,7 @@ function trend({ points, scenarios, quarters, cells }: NonNullable<ReportPage['t
     run.rtoMs === null
       ? NOT_MEASURED
       : { text: objectiveValue('rtoMs', run.rtoMs), ratio: run.limitMs === null ? null : run.rtoMs / run.limitMs },
-    run.limitMs === null ? '-' : objectiveValue('rtoMs', run.limitMs),
+    run.limitMs === null ? '-' : limitWords(objectiveValue('rtoMs', run.limitMs), run.isDefault),
     words[run.verdict],
   ]);
   const grid = scenarios.map((scenario) => [
@@ -251,7 +286,7 @@ function provenance({ provenance: facts, controls, artefacts, source }: ReportPa
 }
 
 /** Leaves room for signatures on paper. */
-function signOff({ kind }: ReportPage): Table {
-  const head = [kind === 'drill' ? 'run by' : 'recovered by', 'reviewed by (another person)', 'date', 'remarks'];
+export function signOff(author: string): Table {
+  const head = [author, 'reviewed by (another person)', 'date', 'remarks'];
   return table('sign-off', 'lines', head, [], [head.map(() => ' ')]);
 }

@@ -31,7 +31,7 @@ section>h2{font-size:1.18rem;font-weight:680;border-top:1px solid var(--rule);pa
 h3{font-size:.98rem;font-weight:650;margin:26px 0 8px}
 p{max-width:68ch}
 a{color:var(--link);text-decoration-thickness:1px;text-underline-offset:2px}
-a:focus-visible,pre:focus-visible{outline:2px solid var(--link);outline-offset:2px}
+a:focus-visible,summary:focus-visible,pre:focus-visible{outline:2px solid var(--link);outline-offset:2px}
 code,pre{font-family:ui-monospace,SFMono-Regular,Menlo,Consolas,"DejaVu Sans Mono",monospace;font-size:.84em}
 .good{color:var(--good)}.bad{color:var(--bad)}.caution{color:var(--caution)}
 .sr{position:absolute;width:1px;height:1px;overflow:hidden;clip-path:inset(50%)}
@@ -60,8 +60,18 @@ border-radius:0 6px 6px 0;font-weight:560}
 .bar{display:block;width:100%;height:14px;margin:6px 0 5px}
 .track{fill:var(--hair)}.used{fill:var(--tone,var(--soft))}
 .stop{stroke:var(--ink);stroke-width:2;vector-effect:non-scaling-stroke}
-.limit{font-size:.86rem}.limit b{font-weight:600;float:right;color:var(--tone)}
+.limit{display:flex;flex-wrap:wrap;justify-content:space-between;gap:0 8px;font-size:.86rem}
+.limit b{font-weight:600;color:var(--tone)}
 .change{font-size:.82rem;color:var(--soft)}
+.dense{padding-top:28px;padding-bottom:18px}.dense .facts,.dense .tiles,.dense .failure{margin-top:16px}
+.dense .tile{padding-block:12px 10px}
+.key-facts{margin-top:14px;font-size:.92rem;line-height:1.4}
+.key-facts>div{display:grid;grid-template-columns:7.4rem minmax(0,1fr);gap:14px;padding:6px 0}
+.key-facts>div+div{border-top:1px solid var(--hair)}
+.key-facts dt,.key-facts small{color:var(--soft)}.key-facts b{font-weight:620}
+.key-facts small{display:block;font-size:.92em}.key-facts code{font-size:.95em}
+summary{cursor:pointer;width:fit-content;color:var(--link);font-size:.92rem}.list+details{margin-top:12px}
+@media screen{details:not([open])+.list:not(:has(:target)){display:none}}
 .sticky{position:sticky;top:0;z-index:2;display:flex;align-items:baseline;gap:16px;overflow:hidden;font-size:.88rem;
 padding:9px max(40px,calc((100% - 960px)/2));background:var(--ground);border-block:1px solid var(--rule)}
 .sticky b{letter-spacing:.05em;white-space:nowrap;color:var(--verdict)}
@@ -83,7 +93,7 @@ figure{background:var(--paper);border:1px solid var(--rule);border-radius:10px;p
 .n{font-size:11px;font-weight:650}.chart .n.fault{fill:var(--paper)}
 .outage{fill:var(--bad-wash);stroke:var(--bad)}.bracket{fill:var(--caution-wash);stroke:var(--caution)}
 .phase{fill:var(--hair)}.phase+.word,.bracket+.word{stroke:none}.failed{stroke:var(--bad);stroke-width:2}
-.s-leader{fill:var(--leader)}.s-voter,.area{fill:var(--voter)}.s-learner{fill:var(--learner)}
+.stage{fill:var(--voter)}.s-leader{fill:var(--leader)}.s-voter,.area{fill:var(--voter)}.s-learner{fill:var(--learner)}
 .s-rebuilding{fill:var(--caution)}
 .legend{display:flex;flex-wrap:wrap;gap:4px 20px;margin-top:10px;font-size:.82rem;color:var(--soft)}
 .key{width:22px;height:12px;margin-right:7px;vertical-align:-1px}
@@ -119,7 +129,7 @@ break-inside:avoid}
 .band,main{padding-inline:20px}.sticky{padding-inline:20px}
 .tiles{grid-template-columns:repeat(2,minmax(0,1fr))}
 .tile{padding-inline:14px}.measured{font-size:1.6rem}.stamp{font-size:1.5rem}
-#timeline,#trend,#statement dl>div{display:block}#timeline>*,#trend>*{margin-bottom:14px}
+#timeline,#trend,#statement dl>div,.key-facts>div{display:block}#timeline>*,#trend>*{margin-bottom:14px}
 dl.pairs{columns:1}
 .list{overflow-x:auto}th,td{overflow-wrap:normal}
 td:not(.num,.short){min-width:15rem}td small{min-width:10rem}}`;
@@ -137,7 +147,9 @@ a{text-decoration:none}p{max-width:none;orphans:3;widows:3}
 .facts,.tiles,.failure{margin-top:12px}.facts{gap:3px 22px}.tile{padding:8px 10px}
 section{padding-top:13px}section>h2{padding-top:7px;margin-bottom:6px}h2,h3{break-after:avoid}
 figure{padding:8px}.scroll .chart{min-width:0}
-#statement dl{gap:3px}#timeline,#trend{gap:6px 20px}
+#statement dl{gap:3px}.dense{padding:0}.key-facts>div{padding-block:3px}
+summary{list-style:none;color:var(--soft)}details{break-after:avoid}
+#timeline,#trend{gap:6px 20px}
 table{font-size:8pt;line-height:1.3}td,th,dl.pairs>div{padding-block:1.8px}
 thead{display:table-header-group}tr,li,figure,.tile,dl>div{break-inside:avoid}
 pre{padding:7px 9px;font-size:6.9pt;line-height:1.36}#provenance pre{columns:2;column-gap:18px}

@@ -1,8 +1,6 @@
 import type { DrillObjective, DrillRecord, DrillTimeline } from '../model/drill-record.ts';
 import { showDuration } from '../model/measure-words.ts';
-import { APPLIED, type ReportPage, type ReportTile } from '../model/report-page.ts';
-
-export type Tone = 'good' | 'bad' | 'caution';
+import { APPLIED, type KeyFact, type ReportPage, type ReportTile, type Tone } from '../model/report-page.ts';
 
 /** Returns the colour of a verdict. A page never uses colour without the word. */
 export function verdictTone(verdict: ReportPage['verdict']): Tone {
@@ -20,8 +18,12 @@ export const RPO_TITLE = 'Data loss (RPO)';
 const OBJECTIVES: Readonly<
   Record<DrillObjective['name'], { title: string; unit: 'ms' | '%' | 'count'; missed: (value: string) => string }>
 > = {
-  rtoMs: { title: 'RTO', unit: 'ms', missed: (value) => `The service was down for ${value}` },
-  rpoMs: { title: 'RPO time', unit: 'ms', missed: (value) => `The writes of the last ${value} were lost` },
+  rtoMs: { title: 'RTO', unit: 'ms', missed: (value) => `The recovery took ${value}` },
+  rpoMs: {
+    title: 'RPO time',
+    unit: 'ms',
+    missed: (value) => `The restored state lacks the writes of the last ${value}`,
+  },
   rpoLost: { title: 'RPO lost', unit: 'count', missed: (value) => `Acknowledged writes lost: ${value}` },
   rpoDuplicated: { title: 'RPO doubled', unit: 'count', missed: (value) => `Writes applied twice: ${value}` },
   electionMs: { title: 'Election', unit: 'ms', missed: (value) => `Electing a new leader took ${value}` },
@@ -36,12 +38,18 @@ export function tileWord({ measured, ok }: ReportTile): string {
 }
 
 /** `Electing a new leader took 1.6 s; the limit is 1 s`. */
-export function missedWords({ name, measured, limit }: DrillObjective, leaderLoss?: DrillRecord['leaderLoss']): string {
+export function missedWords(objective: DrillObjective, leaderLoss?: DrillRecord['leaderLoss']): string {
+  const { name, measured, limit, isDefault } = objective;
   const title = objectiveTitle(name, leaderLoss);
   const isUsual = name !== 'electionMs' || leaderLoss === undefined;
   const missed = isUsual ? OBJECTIVES[name].missed : (value: string) => `The change of leader took ${value}`;
   const found = measured === null ? `${title} could not be measured` : missed(objectiveValue(name, measured));
-  return `${found}; the limit is ${objectiveValue(name, limit)}`;
+  return `${found}; the ${isDefault ? "tool's default " : ''}limit is ${objectiveValue(name, limit)}`;
+}
+
+/** A limit in a table: `60 s`, or `60 s (default)` if the operator has not set it. */
+export function limitWords(limit: string, isDefault: boolean | undefined): string {
+  return isDefault === true ? `${limit} (default)` : limit;
 }
 
 /** Says which objectives were missed, and how many were met. */
@@ -51,7 +59,14 @@ export function describeObjectives(
 ): string {
   const missed = objectives.filter((objective) => !objective.ok);
   const others = objectives.length - missed.length;
-  if (missed.length === 0) return `All ${others} objectives were met.`;
+  const defaults = objectives.filter(({ isDefault }) => isDefault).length;
+  const all = others === 2 ? 'Both objectives were' : `All ${others} objectives were`;
+  const whose =
+    defaults === objectives.length
+      ? "No limit was set, so the tool's defaults apply."
+      : `${defaults} of the limits ${defaults === 1 ? 'is' : 'are'} the tool's default.`;
+  if (missed.length === 0)
+    return `${others === 1 ? 'The objective was' : all} met.${defaults === 0 ? '' : ` ${whose}`}`;
   const met = others === 0 ? [] : [`The other ${others} ${others === 1 ? 'was' : 'were'} met.`];
   return [...missed.map((objective) => `${missedWords(objective, leaderLoss)}.`), ...met].join(' ');
 }
@@ -75,7 +90,7 @@ export function objectiveValue(name: DrillObjective['name'], value: number | nul
 function timeWords(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 120_000) return `${ms < 10_000 ? Number((ms / 1000).toFixed(1)) : Math.round(ms / 1000)} s`;
-  return showDuration(ms);
+  return showDuration(ms).replace(/ 0 [a-z]+$/, '');
 }
 
 /** Formats the change since the last run in the unit of the measurement: `-0.6 s`, `+14 ms`, `±0`. */
@@ -103,6 +118,12 @@ export function secondsWords(ms: number): string {
 /** Returns the facts that identify a report, beginning with its date and id. */
 export function headFacts(page: ReportPage): ReportPage['facts'] {
   return [{ name: 'date', value: page.date }, { name: page.kind, value: page.id }, ...page.facts];
+}
+
+/** A key fact as plain text. */
+export function keyFactWords({ name, verdict, value, sha256 }: KeyFact): { name: string; value: string } {
+  const word = verdict === undefined ? '' : `${verdict.text}. `;
+  return { name, value: `${word}${value}${sha256 === undefined ? '' : `, SHA-256 ${sha256}`}`.trim() };
 }
 
 const STATEMENT_HEADS: Readonly<Record<ReportPage['kind'], readonly string[]>> = {

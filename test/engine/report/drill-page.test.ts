@@ -119,7 +119,7 @@ describe('report: the page of a drill', () => {
     );
     assert.equal(
       pageOfDrill({ ...record, checks: [] }, []).failure?.text,
-      'The service was down for 71 s; the limit is 60 s.',
+      'The recovery took 71 s; the limit is 60 s.',
     );
   });
 });

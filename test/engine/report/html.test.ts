@@ -17,6 +17,8 @@ const TAGS = new Set([
   'nav',
   'section',
   'figure',
+  'details',
+  'summary',
   'div',
   'span',
   'p',

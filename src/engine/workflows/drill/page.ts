@@ -1,6 +1,6 @@
-import { SNAPSHOT_REHEARSAL } from '../../model/drill-names.ts';
-import type { DrillObjective, DrillRecord, FollowUp } from '../../model/drill-record.ts';
-import type { ReportPage, ReportTile } from '../../model/report-page.ts';
+import { RESTORE_DRILL, SNAPSHOT_REHEARSAL } from '../../model/drill-names.ts';
+import type { DrillObjective, DrillRecord, DrillRestore, FollowUp } from '../../model/drill-record.ts';
+import type { ReportPage, ReportTile, TrendPoint } from '../../model/report-page.ts';
 import { DEFAULT_KIND } from '../../products/index.ts';
 import {
   changeWords,
@@ -12,7 +12,9 @@ import {
   RTO_TITLE,
 } from '../../report/words.ts';
 import { counted, showDuration, showSize, showTime } from '../../model/measure-words.ts';
+import { findAgeMs } from '../../report/backup-words.ts';
 import { listFacts, plainTile } from '../../report/parts.ts';
+import { listRealChecks, listRestoreFacts } from './restore-facts.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
@@ -32,6 +34,8 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
     .sort((a, b) => a.startedAt.localeCompare(b.startedAt));
   const before = earlier.findLast((drill) => isSameDrill(drill, record)) ?? null;
   const title = record.title || record.scenario;
+  const { restore } = record;
+  const isOfBackup = (record.backup ?? restore) !== undefined;
   return {
     kind: 'drill',
     verdict: VERDICTS[record.verdict],
@@ -42,15 +46,15 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
       scenario: title === record.scenario ? null : record.scenario,
       service: record.service,
       environment: record.environment,
-      engine: `${record.engine}, ${describeSize(record)}`,
-      [record.backup === undefined ? 'cluster' : 'label']: record.cluster?.id,
-      'run by': record.provenance.find(({ name }) => name === 'initiator')?.value,
+      ...describeSubject(record),
+      'run by': findOperator(record),
       seed: record.seed || null,
     }),
     failure: describeFailure(record),
     tiles: buildTiles(record, before),
+    ...(restore !== undefined && { keyFacts: listRestoreFacts(record, restore), isFolded: true }),
     statement: record.statement,
-    measures: record.backup === undefined ? describeMeasures(record) : [],
+    measures: isOfBackup ? [] : describeMeasures(record),
     ...(record.hosts !== undefined && { hosts: record.hosts }),
     ...(record.events !== undefined && { events: record.events }),
     ...(record.leaderLoss !== undefined && { leaderLoss: record.leaderLoss }),
@@ -63,9 +67,21 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
     trend: buildTrend([...earlier, record], record),
     provenance: record.provenance,
     artefacts: record.artefacts,
-    source: record.backup === undefined ? { name: 'Drill file', text: record.drillFile } : null,
+    source: isOfBackup ? null : { name: 'Drill file', text: record.drillFile },
     controls: record.controls,
   };
+}
+
+export function findOperator({ provenance }: DrillRecord): string | undefined {
+  return provenance.find(({ name }) => name === 'initiator')?.value;
+}
+
+/** The key facts of a restore drill say what it has restored, and where. */
+function describeSubject(record: DrillRecord): Record<string, string | undefined> {
+  const { engine, restore, backup, cluster, durationMs } = record;
+  if (restore !== undefined)
+    return { product: engine, 'total time': durationMs > 0 ? objectiveValue('rtoMs', durationMs) : undefined };
+  return { engine: `${engine}, ${describeSize(record)}`, [backup === undefined ? 'cluster' : 'label']: cluster?.id };
 }
 
 function describeSize({ nodes, cluster, backup }: DrillRecord): string {
@@ -75,32 +91,41 @@ function describeSize({ nodes, cluster, backup }: DrillRecord): string {
 }
 
 /** Spells out the two figures that a recovery plan promises. */
-function describeMeasures({ verdict, rtoMs, rpoMs, rpo, objectives, timeline }: DrillRecord): ReportPage['facts'] {
+function describeMeasures(record: DrillRecord): ReportPage['facts'] {
+  const { verdict, rtoMs, rpoMs, objectives, timeline } = record;
   if (verdict === 'could-not-run') return [];
-  const limit = (name: DrillObjective['name']): string | null => {
-    const found = objectives.find((objective) => objective.name === name);
-    return found === undefined ? null : objectiveValue(name, found.limit);
+  const find = (wanted: DrillObjective['name']) => objectives.find(({ name }) => name === wanted);
+  const against = (name: DrillObjective['name'], title: string, unit = ''): string => {
+    const objective = find(name);
+    if (objective === undefined) return `No ${title} was set.`;
+    const limit = `${objectiveValue(name, objective.limit)}${unit}`;
+    return objective.isDefault ? `No ${title} was set. The tool's default is ${limit}.` : `The ${title} is ${limit}.`;
   };
-  const against = (name: DrillObjective['name'], title: string, unit = ''): string =>
-    limit(name) === null ? `No ${title} was set.` : `The ${title} is ${limit(name)}${unit}.`;
-  const rto = objectives.find(({ name }) => name === 'rtoMs');
+  const rto = find('rtoMs');
   const between = rto === undefined ? '' : ` (${rto.from} → ${rto.to})`;
   const time = rtoMs === null ? 'Not measured.' : `Service was back after ${objectiveValue('rtoMs', rtoMs)}${between}.`;
-  const loss =
-    rpo.lost === null
-      ? 'Not measured.'
-      : `${rpo.lost === 0 ? 'None' : rpo.lost} of ${counted(rpo.acknowledged, 'acknowledged write')} ${rpo.lost > 1 ? 'were' : 'was'} lost.`;
   const span = rpoMs ? ` The loss covers the last ${objectiveValue('rpoMs', rpoMs)} before the disaster.` : '';
   const point = 'recovery point objective (RPO)';
-  const allowed = limit('rpoMs') === null ? against('rpoLost', point, ' lost writes') : against('rpoMs', point);
+  const allowed = find('rpoMs') === undefined ? against('rpoLost', point, ' lost writes') : against('rpoMs', point);
   const began =
     rtoMs === null
       ? ''
       : `The first fault was at ${showTime(Date.parse(timeline.zeroAt) + (timeline.ticks.find(({ kind }) => kind === 'fault')?.atMs ?? 0))}. `;
   return [
     { name: RTO_TITLE, value: `${began}${time} ${against('rtoMs', 'recovery time objective (RTO)')}` },
-    { name: RPO_TITLE, value: `${loss}${span} ${allowed}` },
+    { name: RPO_TITLE, value: `${describeLoss(record)}${span} ${allowed}` },
   ];
+}
+
+function describeLoss({ rpo: { lost, acknowledged }, writesBeforeOutage, kill }: DrillRecord): string {
+  if (lost === null) return 'Not measured.';
+  return [
+    `${lost === 0 ? 'None' : lost} of ${counted(acknowledged, 'acknowledged write')} ${lost > 1 ? 'were' : 'was'} lost.`,
+    writesBeforeOutage === undefined ? [] : `${writesBeforeOutage} of them preceded the outage.`,
+    kill === 'one-by-one' && lost === 0 ? 'That was to be expected, because the members died one after the other.' : [],
+  ]
+    .flat()
+    .join(' ');
 }
 
 function describeFailure({
@@ -132,15 +157,24 @@ function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile
       name: TILE_TITLES[name] ?? objectiveTitle(name, record.leaderLoss),
       measured: measured === null ? NOT_MEASURED : objectiveValue(name, measured),
       limit: limit === null ? null : objectiveValue(name, limit),
+      ...(objective?.isDefault && { isDefault: true }),
       ratio: limit === null || measured === null ? null : limit > 0 ? measured / limit : ratioToZeroLimit,
       ok: objective?.ok ?? null,
       change: measured === null || last === null ? null : changeWords(name, measured, last),
     };
   };
+  if (record.restore !== undefined) {
+    const measures = [tile('rtoMs', (run) => run.rtoMs), tile('rpoMs', (run) => run.rpoMs ?? null)];
+    return [...measures, checksTile(record), contentTile(record.restore)];
+  }
+  const atRisk = record.writesBeforeOutage;
   if (record.backup !== undefined) return [tile('rtoMs', (run) => run.rtoMs), ...backupTiles(record, record.backup)];
   return [
     tile('rtoMs', (run) => run.rtoMs),
-    tile('rpoLost', (run) => run.rpo.lost),
+    {
+      ...tile('rpoLost', (run) => run.rpo.lost),
+      ...(atRisk !== undefined && { note: `of ${atRisk} before the outage` }),
+    },
     // A drill that measures the loss in time has no election.
     record.objectives.some(({ name }) => name === 'rpoMs')
       ? tile('rpoMs', (run) => run.rpoMs ?? null)
@@ -149,14 +183,34 @@ function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile
   ];
 }
 
-/** The age of the snapshot is how much a restore at that moment would have lost. */
-function backupTiles({ startedAt, checks }: DrillRecord, backup: NonNullable<DrillRecord['backup']>): ReportTile[] {
-  const ageMs = Date.parse(startedAt) - Date.parse(backup.takenAt ?? '');
-  return Object.entries({
-    'Age of the snapshot': ageMs >= 0 ? showDuration(ageMs) : NOT_MEASURED,
-    'Size of the snapshot': showSize(backup.bytes),
-    'Checks passed': `${checks.filter(({ ok }) => ok === true).length} of ${checks.length}`,
-  }).map(([name, measured]) => plainTile(name, measured, null));
+/** The age of the restored state is how much a restore at that moment would have lost. */
+function backupTiles(record: DrillRecord, { reached, takenAt, bytes }: NonNullable<DrillRecord['backup']>) {
+  const ageMs = findAgeMs(reached ?? { time: takenAt }, Date.parse(record.startedAt));
+  const age = ageMs === null ? NOT_MEASURED : showDuration(ageMs);
+  const bound = { exact: '', before: 'at least, ', after: 'at most, ' }[reached?.bound ?? 'exact'];
+  const log = reached?.replayed
+    ? `and ${counted(reached.replayed, 'log entry', 'log entries')}`
+    : 'no log was replayed';
+  return [
+    plainTile(`Age of the ${reached ? 'restored state' : 'snapshot'}`, age, null, `${bound}when the rehearsal began`),
+    plainTile('Size of the snapshot', showSize(bytes), null, reached ? log : ''),
+    checksTile(record),
+  ];
+}
+
+function checksTile(record: DrillRecord): ReportTile {
+  const checks = listRealChecks(record);
+  const count = (wanted: boolean | null): number => checks.filter(({ ok }) => ok === wanted).length;
+  if (checks.length === 0) return plainTile('Checks passed', NOT_MEASURED, null, 'none was run');
+  const note = `${count(false) || 'none'} failed${count(null) === 0 ? '' : `, ${count(null)} not run`}`;
+  return plainTile('Checks passed', `${count(true)} of ${checks.length}`, count(false) === 0 ? null : false, note);
+}
+
+/** The number of keys says more about a copy than its size does. */
+function contentTile({ keys, snapshot }: DrillRestore): ReportTile {
+  const size = snapshot === null ? NOT_MEASURED : showSize(snapshot.bytes);
+  if (keys === null) return plainTile('Size of the snapshot', size, null, snapshot === null ? '' : 'as it is stored');
+  return plainTile('Keys restored', String(keys), null, snapshot === null ? '' : `from a snapshot of ${size}`);
 }
 
 /** Returns the follow-ups of this drill, and the open ones of the previous drill that it no longer lists. */
@@ -199,13 +253,18 @@ function buildTrend(runs: readonly DrillRecord[], record: DrillRecord): ReportPa
         id: run.drillId,
         date: run.startedAt.slice(0, 10),
         rtoMs: run.rtoMs,
-        limitMs: run.objectives.find(({ name }) => name === 'rtoMs')?.limit ?? null,
+        ...findRtoLimit(run),
         verdict: run.verdict,
       })),
     scenarios: [...new Set([drillName(record), ...runs.map(drillName).sort()])],
     quarters,
     cells: [...cells.values()].filter((cell) => quarters.includes(cell.quarter)),
   };
+}
+
+export function findRtoLimit({ objectives }: DrillRecord): Pick<TrendPoint, 'limitMs' | 'isDefault'> {
+  const objective = objectives.find(({ name }) => name === 'rtoMs');
+  return { limitMs: objective?.limit ?? null, ...(objective?.isDefault && { isDefault: true }) };
 }
 
 type DrilledOn = Pick<DrillRecord, 'scenario' | 'engine' | 'nodes' | 'cluster'>;
@@ -217,11 +276,11 @@ export function isSameDrill(a: DrilledOn, b: DrilledOn): boolean {
 
 /** For example `quorum-loss-3`, `quorum-loss-3 (etcd)`, or `failover (etcd 51ae4641)` on the operator's cluster. */
 export function drillName({ scenario, engine, cluster }: Omit<DrilledOn, 'nodes'>): string {
-  const id = scenario === SNAPSHOT_REHEARSAL ? cluster?.id : cluster?.id.slice(0, 8);
+  const id = scenario === SNAPSHOT_REHEARSAL || scenario === RESTORE_DRILL ? cluster?.id : cluster?.id.slice(0, 8);
   const where = [engine === DEFAULT_KIND && id === undefined ? [] : engine, id ?? []].flat();
   return where.length === 0 ? scenario : `${scenario} (${where.join(' ')})`;
 }
 
-function formatQuarter(rfc3339: string): string {
+export function formatQuarter(rfc3339: string): string {
   return `${rfc3339.slice(0, 4)} Q${Math.ceil(Number(rfc3339.slice(5, 7)) / 3)}`;
 }

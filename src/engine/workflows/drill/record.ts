@@ -10,7 +10,8 @@ import { HISTORY_FILE } from './traffic.ts';
 import { buildTimeline, type Measure, type Completion } from './timeline.ts';
 import type { Scenario, ScenarioResult } from './scenario.ts';
 import type { ClusterStage, ToolPlace } from './stage/stage.ts';
-import { FINISHED_CHECK } from '../../model/drill-names.ts';
+import { FINISHED_CHECK, NO_SERVICE, RESTORE_DRILL } from '../../model/drill-names.ts';
+import { commandText } from '../../model/command.ts';
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { counted } from '../../model/measure-words.ts';
@@ -24,6 +25,10 @@ import { listFacts } from '../../report/parts.ts';
 export type Measured = Readonly<Record<DrillObjective['name'], number | null>>;
 
 const CLOCK = 'monotonic clock of the drill process';
+const ONE_BY_ONE =
+  'A loss of writes was not provoked: members that die one after the other leave every acknowledged write on a ' +
+  'survivor, which guarantees an RPO of 0. To test that, set kill: at-once in the drill file.';
+const NO_BACKUP = `No backup of yours was restored; ${commandText('drill run', [RESTORE_DRILL])} does that.`;
 
 /** Compares each limit with its measurement, in the order in which reports show them. */
 export function judgeObjectives(
@@ -188,7 +193,9 @@ function judgeRun(
   if (!stage.hasKeys) for (const name of ['rpoLost', 'rpoDuplicated'] as const) delete others[name];
   const limits = electionMs === undefined || election === null ? others : { ...others, electionMs };
   const points = { rto: measuredBetween(rto), election: measuredBetween(election) };
-  const objectives = judgeObjectives(limits, measured, points, recorder.brackets.length > 0);
+  const objectives = judgeObjectives(limits, measured, points, recorder.brackets.length > 0).map((objective) =>
+    file.objectives?.[objective.name] === undefined ? { ...objective, isDefault: true as const } : objective,
+  );
   if (failure !== null) return { verdict: failure.kind, problem: failure.message, objectives };
   return { ...decideVerdict(recorder.checks, objectives, leaderLoss), objectives };
 }
@@ -212,6 +219,7 @@ export function buildRecord(ended: Ended): DrillRecord {
     rtoMs: measured.rtoMs,
     ...(measured.rpoMs !== null && { rpoMs: measured.rpoMs }),
     rpo: { acknowledged, lost: measured.rpoLost, duplicated: measured.rpoDuplicated },
+    ...describeRisk(stage, acted),
     objectives,
     phases: recorder.phases.map(({ name, fromMs, toMs, ok }) => ({
       name,
@@ -256,6 +264,15 @@ export function buildRecord(ended: Ended): DrillRecord {
   };
   // The operator's hooks appear in steps and errors, and may hold a token. The drill file has to match its hash.
   return { ...hideSecretsIn(record), drillFile: text };
+}
+
+/** Only the writes before an outage can be lost in it, and only if no survivor had to hold them. */
+function describeRisk({ recorder, traffic, hasKeys }: ClusterStage, acted: Acted | null) {
+  const outage = recorder.brackets.find(({ name }) => name === NO_SERVICE);
+  const kill = acted?.result.kill;
+  if (outage === undefined || !hasKeys) return {};
+  const before = traffic.writes.filter(({ outcome, endedAt }) => outcome === 'ok' && endedAt <= outage.fromMs);
+  return { writesBeforeOutage: before.length, ...(kill !== undefined && { kill }) };
 }
 
 function measuredBetween(measure: Measure | null | undefined): [from: string, to: string] {
@@ -306,7 +323,12 @@ function writeStatement(
   const proven = recorder.checks.some((check) => check.ok === false)
     ? `Not every check passed: ${judged.problem ?? 'a check failed'}.`
     : `${result.proven}${doubt}`;
-  const gaps = [
+  return [result.broken, result.done, proven, [...listGaps(stage, result), notTested].join(' '), held];
+}
+
+/** What a drill that has run to its end has still not tested, as sentences. */
+function listGaps(stage: ClusterStage, result: ScenarioResult): string[] {
+  return [
     result.notTested ?? [],
     stage.onlyShutsDown
       ? 'A crash was not tested: where the drill asks for a kill, a pod could only be shut down.'
@@ -314,8 +336,7 @@ function writeStatement(
     result.leaderLoss === undefined
       ? []
       : 'A leader that is stopped can hand over first, so an election after a crash may take longer.',
-    file.backup === undefined || stage.isShared ? 'No backup of yours was restored.' : [],
-    notTested,
-  ];
-  return [result.broken, result.done, proven, gaps.flat().join(' '), held];
+    result.kill === 'one-by-one' ? ONE_BY_ONE : [],
+    stage.file.backup === undefined || stage.isShared ? NO_BACKUP : [],
+  ].flat();
 }

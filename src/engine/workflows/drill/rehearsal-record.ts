@@ -6,6 +6,7 @@ import { asSentence, showDuration, showSize, showTime } from '../../model/measur
 import { hideSecretsIn } from '../../model/secrets.ts';
 import type { SnapshotRehearsal } from '../../model/verify-report.ts';
 import { operatorName } from '../../operations/steps/operator.ts';
+import { describeState } from '../../report/backup-words.ts';
 import { listFacts } from '../../report/parts.ts';
 import {
   type Attempt,
@@ -15,6 +16,7 @@ import {
   type Outcome,
   startOf,
 } from '../repository/attempts/attempt.ts';
+import { findReached } from '../repository/attempts/rehearsal.ts';
 
 export const DEFAULT_LABEL = 'backup';
 
@@ -46,6 +48,7 @@ interface BackupRun extends RehearsalRun, Pick<DrillRecord, 'drillId' | 'scenari
   readonly detail: string;
   readonly backup: NonNullable<DrillRecord['backup']>;
   readonly isChosenPoint: boolean;
+  readonly isScheduled?: boolean;
   readonly phases: readonly { name: string; ok: boolean; atMs: number; durationMs: number }[];
   readonly checks: DrillRecord['checks'];
   readonly statement: string[];
@@ -77,7 +80,7 @@ export function recordOfRehearsal(
     scenario: SNAPSHOT_REHEARSAL,
     engine,
     verdict: VERDICTS[rehearsal.verdict],
-    backup: { path: snapshot.path, bytes: snapshot.bytes, takenAt: snapshot.takenAt },
+    backup: { path: snapshot.path, bytes: snapshot.bytes, takenAt: snapshot.takenAt, reached: findReached(rehearsal) },
     isChosenPoint: attempt?.mode === 'point',
     checks: rehearsal.checks.map(({ name, ok, detail }) => ({ name, ok, detail })),
     statement: writeStatement(rehearsal),
@@ -112,6 +115,8 @@ export function recordOfFailure(
 export function recordOfAttempt(attempt: Attempt, { repository, ...run }: AttemptRun): DrillRecord {
   const { kind, mode, outcome } = attempt;
   const { tool = '', snapshot, restoreMs, phases = [], checks = [], server, host, operator } = attempt.content ?? {};
+  const reached = attempt.content?.reached;
+  const state = reached?.replayed === undefined ? undefined : { ...reached, replayed: reached.replayed };
   const detail = `the ${kind} ${describeOutcome(attempt)}`;
   return buildRecord({
     ...run,
@@ -126,13 +131,19 @@ export function recordOfAttempt(attempt: Attempt, { repository, ...run }: Attemp
     backup:
       snapshot === undefined
         ? { path: repository, bytes: 0, takenAt: null }
-        : { path: `${repository}/${snapshot.object}`, bytes: snapshot.bytes, takenAt: snapshot.takenAt },
+        : {
+            path: `${repository}/${snapshot.object}`,
+            bytes: snapshot.bytes,
+            takenAt: snapshot.takenAt,
+            ...(state && { reached: state }),
+          },
     isChosenPoint: mode === 'point',
+    isScheduled: mode === 'scheduled',
     phases,
     checks: checks.map((check) => ({ ...check, detail: '' })),
     statement: [
       'Nothing was broken. The attempt assumes that this repository is all that is left of the cluster.',
-      `The repository ${repository} was tried.`,
+      `The repository ${repository} was tried.${state === undefined ? '' : ` Its state is that of ${describeState(state)}`}`,
       asSentence(detail),
       'Your own hosts, configuration, certificates and clients were not tested.',
       'No objective was set.',
@@ -174,6 +185,7 @@ function buildRecord(run: BackupRun): DrillRecord {
     cluster: { id: label, command },
     backup: run.backup,
     ...(run.isChosenPoint && { isChosenPoint: true }),
+    ...(run.isScheduled === true && { isScheduled: true }),
     electionMs: null,
     failureRatePercent: null,
     replicaLag: null,
@@ -201,15 +213,18 @@ function buildRecord(run: BackupRun): DrillRecord {
 }
 
 /** The five sentences of a report: what was broken, done, proven and not tested, and how long it took. */
-function writeStatement({ verdict, detail, snapshot, checks, limits, isolation, restoreMs }: SnapshotRehearsal) {
+function writeStatement(rehearsal: SnapshotRehearsal) {
+  const { verdict, detail, snapshot, checks, limits, isolation, restoreMs } = rehearsal;
+  const reached = findReached(rehearsal);
   const taken = snapshot.takenAt === null ? '' : `, taken at ${showTime(snapshot.takenAt)}`;
   const passed = checks.filter(({ ok }) => ok === true).map((check) => check.detail);
   const skipped = checks.filter(({ ok }) => ok === null).map((check) => check.detail);
   const sentences = (texts: readonly string[]): string => texts.map((text) => asSentence(text)).join(' ');
   return [
-    'Nothing was broken. The rehearsal assumes that this snapshot is all that is left of the cluster.',
+    'Nothing was broken. The rehearsal assumes that this backup is all that is left of the cluster.',
     sentences([
       `the snapshot ${snapshot.path} (${showSize(snapshot.bytes)}${taken}) was tried in scratch space`,
+      ...(reached.replayed === 0 ? [] : [`the restored state is that of ${describeState(reached)}`]),
       ...(isolation === null ? [] : [isolation.detail]),
     ]),
     sentences([

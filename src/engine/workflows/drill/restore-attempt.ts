@@ -52,7 +52,7 @@ function describeRestore({ content, mode }: Attempt, repository: string): DrillR
     const cleanUp = { isDone: false, detail: 'the drill has recorded no end' };
     return { ...facts, ...unknown, point: mode === 'point' ? 'given' : 'latest', cleanUp };
   }
-  const { point, keys, sha256, replayed, cut, isClean } = drill;
+  const { point, keys, sha256, cut, isClean } = drill;
   return {
     ...facts,
     snapshot:
@@ -60,7 +60,8 @@ function describeRestore({ content, mode }: Attempt, repository: string): DrillR
         ? null
         : { path: `${repository}/${snapshot.object}`, bytes: snapshot.bytes, sha256, takenAt: snapshot.takenAt },
     point,
-    reached: reached === undefined ? null : { ...reached, replayed: replayed ?? 0 },
+    reached:
+      reached === undefined ? null : { index: reached.index, time: reached.time, replayed: reached.replayed ?? 0 },
     keys,
     cut: cut && { ...cut, detail: '' },
     cleanUp: { isDone: isClean, detail: '' },

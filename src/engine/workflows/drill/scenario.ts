@@ -20,6 +20,8 @@ export interface ScenarioResult {
   readonly election?: Measure | null;
   /** Set if the leader was not lost by a crash or a fault, so that `election` may be the time of a handover. */
   readonly leaderLoss?: DrillRecord['leaderLoss'];
+  /** Set if the majority was killed. */
+  readonly kill?: DrillRecord['kill'];
   /** What this scenario leaves out, as sentences. */
   readonly notTested?: string;
   /** The lines that explain which source was picked. */

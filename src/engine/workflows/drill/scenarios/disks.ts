@@ -70,6 +70,7 @@ export const staleSnapshot: Scenario = {
     });
     return {
       ...outcome,
+      kill: stage.file.kill,
       broken: `${loss.dead.join(', ')} were lost permanently, and ${restored}'s disk came back as an old copy.`,
       done: `${found.report.source} was picked over the copy, rebuilt, checked and grown.`,
       proven: 'The old copy neither won nor counted as a proof, and nothing acknowledged was lost.',
@@ -139,6 +140,7 @@ export const tornWal: Scenario = {
     });
     return {
       ...outcome,
+      kill: stage.file.kill,
       broken: `${loss.dead.join(', ')} were killed, and ${hits} records at the end of ${torn}'s log were damaged.`,
       done: `${found.report.source} was picked, rebuilt, checked and grown.`,
       proven: 'The damage was found and reported, and no acknowledged write was lost.',

@@ -59,6 +59,7 @@ export async function loseQuorumOnHosts(stage: OwnClusterStage): Promise<Scenari
   return {
     rto: { ms: servedAt - lostAt, from, to },
     election: atOnce || !isLeaderFirst ? null : stage.election(firstAt, 'the leader killed', lostAt),
+    kill: file.kill,
     decision: page.decision,
     beyondReach: await keepLost(stage, unseen),
     broken,

@@ -67,6 +67,7 @@ async function run(stage: DrillStage): Promise<ScenarioResult> {
   const atOnce = stage.file.kill === 'at-once';
   return {
     ...outcome,
+    kill: stage.file.kill,
     election: atOnce ? null : stage.election(loss.firstAt, 'the leader killed first', loss.lostAt),
     broken: [
       `${dead.join(', ')} of ${original.length} members were killed with SIGKILL under load,`,

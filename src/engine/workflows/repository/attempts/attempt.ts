@@ -54,7 +54,14 @@ const EVIDENCE = z.object({
   basis: BASIS.optional(),
   /** The snapshot that was restored, and the last entry that was applied to it. */
   snapshot: z.object({ object: z.string(), bytes: count, takenAt: z.string().nullable() }).optional(),
-  reached: z.object({ index: count.nullable(), time: z.string().nullable() }).optional(),
+  reached: z
+    .object({
+      index: count.nullable(),
+      time: z.string().nullable(),
+      bound: z.enum(['exact', 'before', 'after']).optional(),
+      replayed: count.optional(),
+    })
+    .optional(),
   server: z.string().optional(),
   restoreMs: z.number().optional(),
   phases: z.array(z.object({ name: z.string(), ok: z.boolean(), atMs: z.number(), durationMs: z.number() })).optional(),

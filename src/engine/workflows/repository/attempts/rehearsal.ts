@@ -62,13 +62,13 @@ export class RepositoryRehearsal {
   }
 
   async endWith(report: SnapshotRehearsal): Promise<Attempt> {
-    const { snapshot, asOf, server, restoreMs, phases, checks } = report;
+    const { snapshot, server, restoreMs, phases, checks } = report;
     const backup = this.findBackup(snapshot.path);
     return this.recorder.end({
       ...judgeReport(report, this.recorder.attempt),
       ...(await this.describeBackup(backup)),
       snapshot: { object: snapshot.path.slice(this.store.location.length + 1), ...pickFacts(snapshot) },
-      reached: { index: asOf.index, time: asOf.time },
+      reached: findReached(report),
       server: server ?? undefined,
       restoreMs: restoreMs ?? undefined,
       phases: phases.map(({ name, ok, atMs, durationMs }) => ({ name, ok, atMs, durationMs })),
@@ -120,6 +120,11 @@ export class RepositoryRehearsal {
       ? new CorruptDataError(file, 0, said, hint)
       : new RefusedError(rule, this.loss, hint);
   }
+}
+
+/** The state that a rehearsal has restored. */
+export function findReached({ snapshot, asOf: { index, time, bound } }: SnapshotRehearsal) {
+  return { index, time, bound, replayed: Math.max(0, (index ?? 0) - (snapshot.index ?? index ?? 0)) };
 }
 
 function pickFacts({ bytes, takenAt }: SnapshotRehearsal['snapshot']) {
