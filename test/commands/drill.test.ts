@@ -49,6 +49,18 @@ describe('drill commands', function () {
       assert.equal(runCli(['drill', 'history', '--history', fresh, '--due', '--max-age', '30d']).code, 10);
     });
 
+    it('writes the page of a period, and no file for a mistaken period or name', () => {
+      const directory = history('page', drillRecord({ startedAt: '2026-03-14T01:10:00.000Z' }));
+      const write = (file: string, ...more: string[]) =>
+        runCli(['drill', 'history', '--history', directory, '-o', path.join(root, file), ...more]).code;
+      assert.deepEqual(
+        [write('a.html', '--period', '2026-Q5'), write('a.pdf'), write('a.html', '--scenario', 'failover')],
+        [2, 2, 2],
+      );
+      assert.deepEqual([write('a.html', '--period', '2026-Q1', '--due'), write('a.html')], [10, 2]);
+      assert.match(fs.readFileSync(path.join(root, 'a.html'), 'utf8'), /2026 Q1.*quorum-loss-3/s);
+    });
+
     it('counts drills on other servers apart, and has each run again as it was', () => {
       const [native, etcd] = [
         drillRecord({ startedAt: daysAgo(100) }),

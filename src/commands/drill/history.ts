@@ -2,36 +2,35 @@ import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { repoFlag } from '../../cli/data/flags.ts';
+import { readPastRuns } from '../../cli/data/drill-history.ts';
+import { writeOutput } from '../../cli/flags/output-file.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
-import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
+import { durationFlag, givenFlags, outputFlag, textFlag } from '../../cli/flags/common.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import {
   DUE_AFTER_DAYS,
   isAhead,
-  readHistory,
   runsBefore,
   type DrillSummary,
   summarizeHistory,
 } from '../../engine/workflows/drill/history.ts';
 import { PRACTICE_ENGINE } from '../../engine/workflows/drill/engines.ts';
-import { EXIT } from '../../engine/errors.ts';
+import { EXIT, UsageError } from '../../engine/errors.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { drillName } from '../../engine/workflows/drill/page.ts';
-import type { DrillRecord, DrillRestore } from '../../engine/model/drill-record.ts';
-import { RESTORE_DRILL, SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../engine/model/drill-names.ts';
+import type { DrillRecord } from '../../engine/model/drill-record.ts';
+import { SNAPSHOT_REHEARSAL, SNAPSHOT_VERIFICATION } from '../../engine/model/drill-names.ts';
 import {
   command,
   type Command,
   type CommandFlags,
   commandText,
-  flagWords,
-  formatCommand,
   placeholder,
-  PROGRAM,
   shellCommand,
-  type Word,
 } from '../../engine/model/command.ts';
+import type { HistoryRequest } from '../../engine/workflows/drill/history-page.ts';
+import { parsePeriod } from '../../engine/workflows/drill/period.ts';
 
 /** The fields of a record that the list of runs includes. */
 const RUN_FIELDS = [
@@ -66,30 +65,42 @@ export default class DrillHistory extends BaseCommand<DrillHistoryReport> {
 passed more than --max-age ago. You get a warning if a measured time is more than 50% above the median of earlier runs,
 even if it is within its limit. The results of snapshot rehearse are listed as the drill snapshot-rehearsal.
 
-With --repo, it shows the history that a backup repository keeps of its manual and scheduled rehearsals. A rehearsal is
-then also due if the timeline, the age recipients or the seal have changed since. The runs of snapshot verify are listed
-as snapshot-verification, which is due only if --scenario names it.`;
+With --repo, it shows the history that a backup repository keeps of its restore drills and rehearsals, together with
+that of the directory if --history is given too. A rehearsal is then also due if the timeline, the age recipients or the
+seal have changed since. The runs of snapshot verify are listed as snapshot-verification, which is due only if
+--scenario names it.
+
+With -o, it also writes one printable HTML page for a period: every drill, rehearsal and failure, the trend, and the
+quarters without a drill. The period is a year, a quarter, a month, or a range such as 2026-05-01..2027-04-30, in UTC.`;
   static override examples = [
     '',
     '--due --scenario quorum-loss-3 --max-age 30d',
     '--repo s3://backups/etcd --due --max-age 8d',
+    '--repo s3://backups/etcd --period 2026 -o history.html',
   ];
-  static override commonFlags = ['scenario', 'due', 'max-age', 'history', 'repo'];
+  static override commonFlags = ['scenario', 'due', 'max-age', 'history', 'repo', 'output', 'period'];
   static override flags = {
     history: historyFlag(),
-    repo: { ...repoFlag, exclusive: ['history'] },
+    repo: repoFlag,
     scenario: textFlag('<name>', 'Show only this drill'),
     due: Flags.boolean({ summary: 'Exit 10 if a drill is due (for cron or a systemd timer)' }),
     'max-age': durationFlag({ summary: `Age at which a drill is due again (default ${DUE_AFTER_DAYS}d)` }),
+    output: { ...outputFlag('<[host:]file>', 'HTML page to create'), exclusive: ['scenario'] },
+    period: textFlag('<period>', 'Period of the page, such as 2027-Q1 (default: 4 quarters)', {
+      dependsOn: ['output'],
+    }),
   };
 
   protected async execute(): Promise<Answer<DrillHistoryReport>> {
-    const { flags } = await this.parse(DrillHistory);
-    const { repo } = flags;
-    const { records, findings, outdated } =
-      repo === undefined ? { ...readHistory(flags.history), outdated: undefined } : await readRepository(repo);
-    const wanted = records.filter((record) => flags.scenario === undefined || record.scenario === flags.scenario);
+    const { flags, metadata } = await this.parse(DrillHistory);
+    const { repo, output } = flags;
     const now = new Date();
+    const period = parsePeriod(flags.period, now);
+    if (output !== undefined) requireHtml(output);
+    const directory = repo === undefined || !metadata.flags['history']?.setFromDefault ? flags.history : undefined;
+    const sources = [directory ?? [], repo ?? []].flat();
+    const { records, findings, outdated } = await readPastRuns(directory, repo);
+    const wanted = records.filter((record) => flags.scenario === undefined || record.scenario === flags.scenario);
     for (const run of wanted.filter((run) => isAhead(run, now)))
       findings.push(
         finding(
@@ -99,6 +110,9 @@ as snapshot-verification, which is due only if --scenario names it.`;
           { fix: 'Correct the clock, and run the drill again' },
         ),
       );
+    const warnings = findings.map(({ message }) => message);
+    const request = { period, now, sources, warnings, tool: this.config.version };
+    const opening = output === undefined ? [] : await writePage(output, wanted, request);
     const judged = wanted.filter(({ scenario }) => scenario !== SNAPSHOT_VERIFICATION || scenario === flags.scenario);
     const standings = summarizeHistory(judged, now, flags['max-age'] ?? DUE_AFTER_DAYS * DAY_MS, outdated);
     const missing =
@@ -141,10 +155,10 @@ as snapshot-verification, which is due only if --scenario names it.`;
       data: { standings, runs: wanted.map(toListedRun), due },
       findings,
       exits: flags.due && due.length > 0 ? [EXIT['objective-missed']] : [],
-      next: again.slice(0, 3),
+      next: [...opening, ...again.slice(0, 3)],
       *screen(style) {
         yield* drillHistoryScreen(
-          { standings, runs: wanted, due: [...missing, ...shownDue], directory: repo ?? flags.history },
+          { standings, runs: wanted, due: [...missing, ...shownDue], directory: sources.join(' and ') },
           style,
         );
         // Regressions have a line of their own there.
@@ -152,30 +166,23 @@ as snapshot-verification, which is due only if --scenario names it.`;
           findings.filter((finding) => finding.rule !== 'drill-regression'),
           style,
         );
+        if (output !== undefined) yield `${style.good('WRITTEN')}  ${output}  ${period.name}`;
       },
     };
   }
 }
 
-async function readRepository(repo: string) {
-  const { openRepository } = await import('../../engine/workflows/repository/open.ts');
-  const { readRepositoryHistory } = await import('../../engine/workflows/drill/repository-history.ts');
-  return readRepositoryHistory(await openRepository(repo), ({ kind, content }, isEncrypted) => {
-    const flags = { repo, identity: isEncrypted ? placeholder('file') : undefined };
-    if (kind === 'drill') return formatCommand(repeatRestore(flags, content?.place));
-    return kind === 'rehearsal'
-      ? commandText('snapshot rehearse', [], flags)
-      : commandText('snapshot verify', [], flags);
-  });
+function requireHtml(file: string): void {
+  if (!/\.html?$/i.test(file))
+    throw new UsageError(`-o ${file}: the page is written as HTML`, 'End its name with .html. For data, use --json');
 }
 
-/** The repository does not keep the operator's checks. */
-function repeatRestore(flags: Record<string, Word | undefined>, place: DrillRestore['place'] | undefined): Command {
-  const flag = { hosts: 'host', statefulset: 'statefulset', containers: 'container', local: null }[
-    place?.kind ?? 'hosts'
-  ];
-  const targets = flag === null ? {} : { [flag]: place?.names.join(',') || placeholder('spares') };
-  return shellCommand(PROGRAM, 'drill', 'run', RESTORE_DRILL, ...flagWords({ ...flags, ...targets }));
+/** Returns the command that opens the page, if it is on this machine. */
+async function writePage(file: string, records: readonly DrillRecord[], request: HistoryRequest): Promise<Command[]> {
+  const { pageOfHistory } = await import('../../engine/workflows/drill/history-page.ts');
+  const { renderHistoryHtml } = await import('../../engine/report/history-html.ts');
+  const { isLocal } = await writeOutput(file, renderHistoryHtml(pageOfHistory(records, request)));
+  return isLocal ? [shellCommand('open', file)] : [];
 }
 
 function toListedRun(record: DrillRecord): ListedRun {

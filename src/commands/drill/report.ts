@@ -1,12 +1,14 @@
 import { Args } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { readPastRuns } from '../../cli/data/drill-history.ts';
+import { repoFlag } from '../../cli/data/flags.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { drillScreen } from '../../cli/render/drill.ts';
 import { reportFormat } from '../../cli/flags/report-format.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { locateRecord, readHistory, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
+import { locateRecord, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
-import { shellCommand } from '../../engine/model/command.ts';
+import { command, shellCommand } from '../../engine/model/command.ts';
 import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 
@@ -15,7 +17,10 @@ const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
 export default class DrillReport extends BaseCommand<DrillRecord> {
   static override summary = 'Print or write the report of a drill';
   static override description = `Reads the directory that drill run --output wrote, or a record from the history. The
-HTML report is a single printable file without scripts, and includes the trend over past runs.`;
+HTML report is a single printable file without scripts, and includes the trend over past runs.
+
+With --repo, the argument is the id of a run that drill history --repo --verbose lists. A repository keeps no command
+lines and no output of checks, so the report is shorter unless the directory of past runs has that run too.`;
   static override examples = ['results -o report.html', 'drills/history/2026-03-14-7f21.json --format junit'];
   static override commonFlags = ['output', 'format', 'history'];
   static override args = {
@@ -28,6 +33,7 @@ HTML report is a single printable file without scripts, and includes the trend o
     format: choiceFlag(FORMATS, 'Output format (default table, or from the file name)'),
     output: outputFlag('<[host:]file>', 'File to create'),
     history: historyFlag('Directory of past runs, for the trend'),
+    repo: repoFlag,
   };
 
   protected async execute(): Promise<Answer<DrillRecord>> {
@@ -36,8 +42,15 @@ HTML report is a single printable file without scripts, and includes the trend o
     const { renderHtml } = await import('../../engine/report/html.ts');
     const { renderJunit } = await import('../../engine/report/junit.ts');
     const { renderMarkdown } = await import('../../engine/report/markdown.ts');
-    const record = readRecord(locateRecord(args.record));
-    const { records, findings } = readHistory(flags.history);
+    const { records, findings } = await readPastRuns(flags.history, flags.repo);
+    const record =
+      flags.repo === undefined
+        ? readRecord(locateRecord(args.record))
+        : records.find(({ drillId }) => drillId === args.record);
+    if (record === undefined)
+      throw new UsageError(`the history of ${flags.repo} has no run ${args.record}`, 'Give the id of a run', {
+        next: [command('drill history', [], { repo: flags.repo, verbose: true })],
+      });
     const page = pageOfDrill(record, records);
     if (flags.output !== undefined && (flags.format === 'table' || flags.format === 'yaml'))
       throw new UsageError(

@@ -107,7 +107,7 @@ ${when(fits, () => markup`<text class="word" x="${start + 7}" y="${y + 15}">${ba
   return markup`<text class="lane" x="${LEFT - 10}" y="${y + 15}" text-anchor="end">${label}</text>${pieces}`;
 }
 
-export function rect(cssClass: string, x: number, middle: number, width: number, height: number): Markup {
+function rect(cssClass: string, x: number, middle: number, width: number, height: number): Markup {
   return markup`<rect class="${cssClass}" x="${x}" y="${middle - height / 2}" width="${width}" height="${height}" rx="2"/>`;
 }
 

@@ -9,7 +9,7 @@ import { printableLines } from '../model/control-characters.ts';
 import { mapStrings } from '../model/is-record.ts';
 
 /** Longer texts are truncated on the page. The record keeps them in full. */
-const MAX_CHARACTERS = 400;
+export const MAX_CHARACTERS = 400;
 /** The summary is what most people read, so it gets more room. */
 const MAX_SUMMARY_CHARACTERS = 1500;
 
@@ -60,7 +60,7 @@ export function renderDocument(title: string, footer: string, body: Markup): str
   return `${head.text}<style>${css}</style>\n</head>\n<body>\n${body.text}\n</body>\n</html>\n`;
 }
 
-function keyFact({ name, verdict, value, sha256 }: KeyFact): Markup {
+export function keyFact({ name, verdict, value, sha256 }: KeyFact): Markup {
   const word = verdict === undefined ? NOTHING : markup`<b class="${verdict.tone}">${verdict.text}.</b> `;
   const digest = sha256 === undefined ? NOTHING : markup`<small>SHA-256 <code>${sha256}</code></small>`;
   return markup`<div><dt>${name}</dt><dd>${word}${value}${digest}</dd></div>`;

@@ -45,6 +45,7 @@ code,pre{font-family:ui-monospace,SFMono-Regular,Menlo,Consolas,"DejaVu Sans Mon
 letter-spacing:.09em;color:var(--verdict);border:3px solid;border-radius:7px;outline:1px solid;outline-offset:3px;
 rotate:-2.2deg}
 .stamp.long{max-width:18rem;font-size:1.25rem;line-height:1.2;letter-spacing:.02em}
+.stamp.medium{font-size:1.5rem}
 .failure{margin-top:24px;max-width:none;padding:12px 18px;border-left:4px solid var(--verdict);background:var(--wash);
 border-radius:0 6px 6px 0;font-weight:560}
 .failure a{white-space:nowrap;margin-left:.4em}
@@ -97,6 +98,16 @@ figure{background:var(--paper);border:1px solid var(--rule);border-radius:10px;p
 .s-rebuilding{fill:var(--caution)}
 .legend{display:flex;flex-wrap:wrap;gap:4px 20px;margin-top:10px;font-size:.82rem;color:var(--soft)}
 .key{width:22px;height:12px;margin-right:7px;vertical-align:-1px}
+.d-fail{fill:var(--bad)}.d-unfinished{fill:var(--caution)}.d-none{fill:none;stroke:var(--rule)}
+.calendar rect+text{fill:var(--paper);font-size:12px;font-weight:700}.key.calendar{height:17px;vertical-align:-4px}
+.d-pass{fill:var(--good-wash);stroke:var(--good)}.calendar .d-pass+text{fill:var(--good);font-weight:400}
+.figures{display:grid;grid-template-columns:repeat(2,minmax(0,1fr));gap:16px}.figures h3{margin:0}
+.chart.trend{min-width:0;margin-top:8px}.line{fill:none;stroke:var(--leader);stroke-width:1.4;stroke-linejoin:round}
+.dot{fill:var(--leader)}.dot.fail{fill:var(--paper);stroke:var(--bad);stroke-width:2.4}
+.bound{stroke:var(--ink);stroke-dasharray:5 4}
+.history section{padding-top:30px}.history figure+.list{margin-top:14px}.history .how{max-width:none}
+.history td:first-child,.history td:first-child small,.history .num small{white-space:nowrap}.history .warnings-table td{white-space:normal}
+.drills-table td:nth-child(2),.failures-table td:nth-child(3){width:60%}.drills-table td:nth-child(3){min-width:7rem}
 table{width:100%;border-collapse:collapse;font-size:.92rem;line-height:1.42}
 th{text-align:left;font-size:.86em;font-weight:500;color:var(--soft);border-bottom:1px solid var(--rule)}
 td,th{padding:6px 16px 6px 0;vertical-align:baseline}
@@ -130,7 +141,7 @@ break-inside:avoid}
 .tiles{grid-template-columns:repeat(2,minmax(0,1fr))}
 .tile{padding-inline:14px}.measured{font-size:1.6rem}.stamp{font-size:1.5rem}
 #timeline,#trend,#statement dl>div,.key-facts>div{display:block}#timeline>*,#trend>*{margin-bottom:14px}
-dl.pairs{columns:1}
+dl.pairs{columns:1}.figures{grid-template-columns:minmax(0,1fr)}
 .list{overflow-x:auto}th,td{overflow-wrap:normal}
 td:not(.num,.short){min-width:15rem}td small{min-width:10rem}}`;
 
@@ -148,6 +159,7 @@ a{text-decoration:none}p{max-width:none;orphans:3;widows:3}
 section{padding-top:13px}section>h2{padding-top:7px;margin-bottom:6px}h2,h3{break-after:avoid}
 figure{padding:8px}.scroll .chart{min-width:0}
 #statement dl{gap:3px}.dense{padding:0}.key-facts>div{padding-block:3px}
+.d-pass{fill:var(--hair)}.history section{padding-top:13px}
 summary{list-style:none;color:var(--soft)}details{break-after:avoid}
 #timeline,#trend{gap:6px 20px}
 table{font-size:8pt;line-height:1.3}td,th,dl.pairs>div{padding-block:1.8px}

@@ -10,9 +10,9 @@ export interface CommandTable<Arg> {
   'doctor join': { args: readonly [Arg?]; switches: never; options: 'name' | 'data' | 'binary' | 'peer-cert' | 'peer-key' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'container' | 'statefulset' | 'context' | 'kubeconfig' | 'helper-image' | 'from' | 'service-stop' | 'service-start' };
   'doctor': { args: readonly []; switches: 'execute'; options: 'log' | 'repo' | 'step-timeout' | 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'container' | 'statefulset' | 'context' | 'kubeconfig' | 'helper-image' | 'from' | 'service-stop' | 'service-start' };
   'drill compare': { args: readonly [Arg?, Arg?]; switches: never; options: 'history' };
-  'drill history': { args: readonly []; switches: 'due'; options: 'history' | 'repo' | 'scenario' | 'max-age' };
+  'drill history': { args: readonly []; switches: 'due'; options: 'history' | 'repo' | 'scenario' | 'max-age' | 'output' | 'o' | 'period' };
   'drill init': { args: readonly [Arg?]; switches: never; options: 'output' | 'o' | 'cluster-kind' };
-  'drill report': { args: readonly [Arg?]; switches: never; options: 'format' | 'output' | 'o' | 'history' };
+  'drill report': { args: readonly [Arg?]; switches: never; options: 'format' | 'output' | 'o' | 'history' | 'repo' };
   'drill run': { args: readonly [Arg?]; switches: 'skip-rehearsal' | 'execute'; options: 'output' | 'o' | 'history' | 'seed' | 'engine' | 'repo' | 'identity' | 'timeline' | 'before' | 'until' | 'snapshot' | 'check' | 'rto' | 'rpo' | 'allow-address' | 'scratch' | 'binary' | 'machine-module' | 'hook-stop' | 'hook-start' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'container' | 'statefulset' | 'context' | 'kubeconfig' | 'helper-image' | 'from' | 'service-stop' | 'service-start' | 'unseal-command' | 'ca-key' | 'encryption-key-file' | 'encryption-key-command' | 'confirm' };
   'inspect evidence': { args: readonly Arg[]; switches: never; options: never };
   'inspect fsck': { args: readonly Arg[]; switches: 'deep'; options: 'wal-dir' | 'from' | 'encryption-key-file' | 'encryption-key-command' | 'fail-on' | 'decode' };

@@ -272,14 +272,7 @@ export function summarizeHistory(
   maxAgeMs: number = DUE_AFTER_DAYS * DAY_MS,
   outdated: ReadonlySet<string> = new Set(),
 ): DrillSummary[] {
-  const kinds = new Map<string, DrillRecord[]>();
-  for (const record of records) {
-    // A backup needs its drill only once, on however many spares.
-    const size = record.scenario === RESTORE_DRILL ? 0 : record.nodes;
-    const key = `${record.scenario} ${record.engine} ${size} ${record.cluster?.id ?? ''}`;
-    kinds.set(key, [...(kinds.get(key) ?? []), record]);
-  }
-  return [...kinds.values()].flatMap((runs) => {
+  return groupByDrill(records).flatMap((runs) => {
     const last = runs.findLast(countsForDueDate) ?? runs.at(-1);
     if (last === undefined) return [];
     const decided = runs.filter((run) => run.verdict !== 'could-not-run' && countsForDueDate(run));
@@ -309,8 +302,20 @@ export function summarizeHistory(
   });
 }
 
+/** Splits a history into the runs of each drill. */
+export function groupByDrill(records: readonly DrillRecord[]): DrillRecord[][] {
+  const kinds = new Map<string, DrillRecord[]>();
+  for (const record of records) {
+    // A backup needs its drill only once, on however many spares.
+    const size = record.scenario === RESTORE_DRILL ? 0 : record.nodes;
+    const key = `${record.scenario} ${record.engine} ${size} ${record.cluster?.id ?? ''}`;
+    if (kinds.get(key)?.push(record) === undefined) kinds.set(key, [record]);
+  }
+  return [...kinds.values()];
+}
+
 /** A rehearsal is there to prove the newest state. A restore drill practises the procedure, with whatever point. */
-function countsForDueDate({ isChosenPoint, scenario }: DrillRecord): boolean {
+export function countsForDueDate({ isChosenPoint, scenario }: DrillRecord): boolean {
   return isChosenPoint !== true || scenario === RESTORE_DRILL;
 }
 

@@ -14,6 +14,7 @@ import {
 import { counted, showDuration, showSize, showTime } from '../../model/measure-words.ts';
 import { findAgeMs } from '../../report/backup-words.ts';
 import { listFacts, plainTile } from '../../report/parts.ts';
+import { DAY_MS, nameQuarter } from './period.ts';
 import { listRealChecks, listRestoreFacts } from './restore-facts.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
@@ -23,7 +24,6 @@ const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
   rpoLost: 'Lost writes (RPO)',
   replicaLag: 'Entries behind at the end',
 };
-const DAY_MS = 86_400_000;
 const SHOWN_RUNS = 8;
 const SHOWN_QUARTERS = 6;
 
@@ -236,12 +236,12 @@ function trackFollowUps(record: DrillRecord, before: DrillRecord | null): Report
 function buildTrend(runs: readonly DrillRecord[], record: DrillRecord): ReportPage['trend'] {
   const [year, month] = [Number(record.startedAt.slice(0, 4)), Number(record.startedAt.slice(5, 7))];
   const quarters = Array.from({ length: SHOWN_QUARTERS }, (_, at) =>
-    formatQuarter(new Date(Date.UTC(year, month - 1 - 3 * (SHOWN_QUARTERS - 1 - at))).toISOString()),
+    nameQuarter(Date.UTC(year, month - 1 - 3 * (SHOWN_QUARTERS - 1 - at))),
   );
   // The last run of a quarter counts, so a failure that was fixed and drilled again shows as a pass.
   const cells = new Map(
     runs.map((run) => {
-      const cell = { scenario: drillName(run), quarter: formatQuarter(run.startedAt), verdict: run.verdict };
+      const cell = { scenario: drillName(run), quarter: nameQuarter(Date.parse(run.startedAt)), verdict: run.verdict };
       return [`${cell.scenario}\n${cell.quarter}`, cell];
     }),
   );
@@ -279,8 +279,4 @@ export function drillName({ scenario, engine, cluster }: Omit<DrilledOn, 'nodes'
   const id = scenario === SNAPSHOT_REHEARSAL || scenario === RESTORE_DRILL ? cluster?.id : cluster?.id.slice(0, 8);
   const where = [engine === DEFAULT_KIND && id === undefined ? [] : engine, id ?? []].flat();
   return where.length === 0 ? scenario : `${scenario} (${where.join(' ')})`;
-}
-
-export function formatQuarter(rfc3339: string): string {
-  return `${rfc3339.slice(0, 4)} Q${Math.ceil(Number(rfc3339.slice(5, 7)) / 3)}`;
 }

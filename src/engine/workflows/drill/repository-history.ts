@@ -4,7 +4,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { showTime } from '../../model/measure-words.ts';
 import { type Attempt, describeOutcome, idOfAttempt, mayBeRunning, startOf } from '../repository/attempts/attempt.ts';
 import { findBasis, findChange } from '../repository/attempts/basis.ts';
-import { readAttempts } from '../repository/attempts/objects.ts';
+import { MOST_ATTEMPTS, readAttempts } from '../repository/attempts/objects.ts';
 import { readCatalog, readExistingCatalog } from '../repository/catalog.ts';
 import type { ObjectStore } from '../repository/object-store.ts';
 import { listOlderAttempts } from '../repository/protection/proofs.ts';
@@ -55,6 +55,11 @@ export async function readRepositoryHistory(
     const last = ended.findLast((attempt) => attempt.kind === kind);
     if (last?.outcome === 'begun' || last?.outcome === 'killed')
       findings.push(warnOf(last, 'drill-unfinished', describeOutcome(last), again(last)));
+  }
+  for (const attempts of [rehearsals, verifications, drills]) {
+    const oldest = attempts[MOST_ATTEMPTS - 1];
+    if (oldest !== undefined)
+      findings.push(warnOf(oldest, 'drill-history-cut', `is the oldest of the ${MOST_ATTEMPTS} that were read`, ''));
   }
   if (lastProof !== undefined && changeOf(lastProof) !== null)
     findings.push(

@@ -15,7 +15,7 @@ import {
   stemOf,
 } from './attempt.ts';
 
-const MOST_ATTEMPTS = 10_000;
+export const MOST_ATTEMPTS = 10_000;
 
 export function writeAttempt(store: ObjectStore, attempt: Attempt): Promise<void> {
   return writeJson(store, nameAttempt(attempt), hideSecretsIn(attempt.content ?? {}));
