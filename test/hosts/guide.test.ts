@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { ensureBuilt } from '../helpers/cli.ts';
 import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
-import { type Result, useBed, waitFor } from './bed/bed.ts';
+import { LAPTOP, type Result, useBed, waitFor } from './bed/bed.ts';
 import { installTool } from './bed/system.ts';
 
 /** The checkout may be below /tmp, which the unit does not see. */
@@ -13,7 +13,11 @@ const KEYS = { '/config/database': 'db-1', '/config/limit': '100' };
 describe('the guide, on three hosts with etcd', function () {
   this.timeout(600_000);
   before(ensureBuilt);
-  const bed = useBed({ product: 'etcd', customize: (disk, n) => (n === 1 ? installTool(disk, TOOL) : undefined) });
+  const bed = useBed({
+    product: 'etcd',
+    spares: 3,
+    customize: (disk, n) => (n === 1 ? installTool(disk, TOOL) : undefined),
+  });
   // The guide says that the laptop needs no certificates.
   const onLaptop = (script: string): Promise<Result> => bed().laptop(script, { credentials: false });
   const reader = new Reader(onLaptop);
@@ -143,12 +147,28 @@ describe('the guide, on three hosts with etcd', function () {
     await assertWhole();
   });
 
+  it('restores the backup onto spares', async () => {
+    await bed().root(LAPTOP, 'mkdir -p /mnt/backups && chmod 777 /mnt/backups');
+    const input = '#!/bin/sh\netcdctl get /config/limit | grep -qx 100\n';
+    await bed().laptop('cat > application-works.sh && chmod +x application-works.sh', { input });
+    const shipper = bed().spawnCli(['snapshot', 'follow', ...bed().hostFlags(), '--repo', '/mnt/backups/etcd']);
+    try {
+      await shipper.waitForOutput(/"snapshot"/);
+      await reader.type(GUIDE.drill, /drill run restore/);
+      await reader.type(GUIDE.drill, /drill run restore.*--execute/);
+    } finally {
+      await shipper.kill('SIGTERM');
+    }
+    assert.ok(fs.existsSync(bed().laptopPath('2027-q1/report.html')));
+    await reader.type(GUIDE.drill, /drill history --repo.*--due/);
+  });
+
   it('previews a drill', async () => {
-    assert.match(await reader.type(GUIDE.drill, /drill run.*--host/), /--execute --confirm/);
+    assert.match(await reader.type(GUIDE.drill, /drill run quorum.*--host/), /--execute --confirm/);
   });
 
   it('runs that drill', async () => {
-    await reader.type(GUIDE.drill, /drill run.*--host.*--execute/);
+    await reader.type(GUIDE.drill, /drill run quorum.*--host.*--execute/);
     assert.ok(fs.existsSync(bed().laptopPath('results/report.html')));
     await assertWhole();
   });

@@ -128,7 +128,7 @@ export function parseDrill(
   name: string,
   scenarioLoad: (scenario: string) => Partial<DrillLoad> | undefined = () => undefined,
 ): DrillFile {
-  const hint = `To start from a template, run ${commandText('drill init')}; the fields are in docs/guide/6-drill.md`;
+  const hint = `To start from a template, run ${commandText('drill init')}; the fields are in docs/reference/drills.md`;
   if (Buffer.byteLength(source) > MAX_DRILL_FILE_BYTES)
     throw new UsageError(`${name} is larger than ${MAX_DRILL_FILE_BYTES} bytes`, hint);
   let document: unknown;

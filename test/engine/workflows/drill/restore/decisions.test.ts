@@ -1,0 +1,109 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { parseAllowedAddress } from '../../../../../src/cli/flags/restore-drill.ts';
+import { observed, unknown } from '../../../../../src/engine/cluster/fact.ts';
+import { judgeHolding, refuseSpares, type SpareFacts } from '../../../../../src/engine/cluster/spares.ts';
+import { UsageError } from '../../../../../src/engine/errors.ts';
+import { parseCutRecord } from '../../../../../src/engine/model/cut-record.ts';
+import { drawEntry } from '../../../../../src/engine/workflows/drill/restore/point.ts';
+import { ROOT } from '../../../../helpers/cli.ts';
+
+const member = (name: string) => ({ id: `id-${name}`, name, addresses: [`https://${name}:2380`] });
+
+/** Builds the facts of a stopped target. With `report`, it has files. */
+function spare(name: string, report?: object, host: object = {}): SpareFacts {
+  const identity = { id: null, name, address: `https://${name}:2380` };
+  const blank = { health: 'sound', lastEntry: { index: 3 }, revisionAtEnd: 1, memberId: `id-${name}`, damage: [] };
+  const stopped = { name, identity, isRunning: false, state: null, cluster: observed(null) };
+  return {
+    host: { ...stopped, files: observed(report !== undefined), ...host },
+    disk: report === undefined ? null : { evidence: { report: { ...blank, ...report } }, fault: null },
+  } as never;
+}
+
+describe('the targets of a restore drill, with facts that the test builds', () => {
+  const founded = { confState: { members: ['a', 'b'].map(member) } };
+
+  it('takes only a proof for the absence of client data', () => {
+    const serving = { isRunning: true, state: { state: 'serving' } };
+    const holdings = [
+      spare('a'),
+      spare('a', {}),
+      spare('a', { revisionAtEnd: 2 }),
+      spare('a', { revisionAtEnd: null }),
+      spare('a', {}, { cluster: observed({ list: { members: [] }, contents: { revision: 2 } }) }),
+      spare('a', { health: 'unreadable' }),
+      spare('a', undefined, { files: unknown('denied') }),
+      spare('a', undefined, serving),
+      spare('a', undefined, { isRunning: true, cluster: unknown('it does not answer') }),
+    ].map(judgeHolding);
+    assert.equal(
+      holdings.join(' '),
+      'nothing blank client-data client-data client-data unknown unknown unknown unknown',
+    );
+  });
+
+  it('refuses all if one is in use', () => {
+    assert.equal(refuseSpares([spare('a'), spare('b')], false), null);
+    for (const report of [{ revisionAtEnd: 2 }, { health: 'unreadable' }])
+      assert.equal(refuseSpares([spare('a'), spare('b', report)], true)?.rule, 'target-in-use');
+  });
+
+  it('accepts an empty cluster only if that is allowed, and all its members are targets', () => {
+    const both = [spare('a', founded), spare('b')];
+    assert.equal(refuseSpares(both, true), null);
+    assert.equal(refuseSpares(both, false)?.rule, 'empty-cluster');
+    assert.equal(refuseSpares([spare('a', founded), spare('c')], true)?.rule, 'target-in-use');
+  });
+});
+
+describe('the point that a seed draws', () => {
+  const range = (from: number, to: number) => ({
+    from: { index: from, atMs: 0 },
+    to: { index: to, atMs: 0 },
+    clusterId: null,
+  });
+
+  it('reaches every entry that can be restored, and none in a hole', () => {
+    const timeline = { ranges: [range(20, 22), range(5, 6)] };
+    const drawn = new Set(Array.from({ length: 200 }, (_, seed) => drawEntry(timeline, String(seed))));
+    assert.deepEqual(drawn, new Set([5, 6, 20, 21, 22]));
+    assert.equal(drawEntry({ ranges: [] }, 'a'), undefined);
+  });
+});
+
+describe('--allow-address', () => {
+  it('takes names, addresses and networks, with or without a port', () => {
+    const words = ['kms.example.com:443', '192.0.2.0/24', '[fd00::1]:8200', 'fd00::/64', '192.0.2.0/24:53'];
+    assert.deepEqual(
+      words.map(parseAllowedAddress).map(({ host, port }) => `${host} ${port}`),
+      ['kms.example.com 443', '192.0.2.0/24 null', 'fd00::1 8200', 'fd00::/64 null', '192.0.2.0/24 53'],
+    );
+  });
+
+  for (const word of [
+    '',
+    '0.0.0.0/0',
+    '192.0.2.0/33',
+    '192.0.2',
+    'a:0',
+    'a:70000',
+    'a; accept',
+    '-a',
+    'https://a',
+    'a/8',
+  ])
+    it(`refuses ${JSON.stringify(word)}`, () => assert.throws(() => parseAllowedAddress(word), UsageError));
+});
+
+describe('the record beside a cut', () => {
+  const text = fs.readFileSync(path.join(ROOT, 'fixtures/cases/restore-drill-record.json'), 'utf8');
+
+  it('is read in its first format', () => assert.deepEqual(parseCutRecord(text), JSON.parse(text)));
+
+  it('proves nothing if its id could name other changes', () => {
+    for (const id of ['', 'drill', '../x', 'drill-2027-01-02-*'])
+      assert.equal(parseCutRecord(JSON.stringify({ ...JSON.parse(text), runId: id })), null);
+  });
+});

@@ -1,0 +1,161 @@
+// What a restore drill refuses, and what it leaves behind when it fails or is ended.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import type { DrillRecord } from '../../../src/engine/model/drill-record.ts';
+import type { Envelope } from '../../helpers/cli.ts';
+import { type Bed, type Running, useBed, waitFor } from '../bed/bed.ts';
+import { writeKeys } from '../run-helpers.ts';
+
+const SPARES = [4, 5, 6];
+const MARKER = 'only-production-has-this';
+
+describe('the guards of drill run restore', function () {
+  this.timeout(600_000);
+  this.bail(true);
+  const theBed = useBed({ product: 'etcd', spares: 3 });
+  let bed: Bed;
+  let keys: Record<string, string>;
+  let confirm = '';
+
+  const drill = (more: readonly string[], hosts = SPARES): string[] => [
+    ...'drill run restore --repo repo --skip-rehearsal'.split(' '),
+    ...bed.hostFlags(hosts),
+    ...more,
+  ];
+  const confirmed = (...more: string[]): string[] =>
+    drill(['--identity', 'key.txt', '--execute', '--confirm', confirm, ...more]);
+
+  async function type<T = DrillRecord>(args: readonly string[], code: number): Promise<Envelope<T> & { said: string }> {
+    const { stdout, stderr, code: found } = await bed.cli([...args, '--json']);
+    const said = `${args.join(' ')}\n${stderr}\n${stdout}`;
+    assert.equal(found, code, said);
+    return { ...(JSON.parse(stdout) as Envelope<T>), said };
+  }
+
+  const isCut = async (n: number): Promise<boolean> => (await bed.root(n, 'nft list ruleset')).includes('reject');
+  const holdsCopy = async (n: number): Promise<boolean> =>
+    (await bed.root(n, 'grep -rlsF -- "$1" /var/lib /tmp /etc || :', MARKER)) !== '';
+
+  async function assertClean(): Promise<void> {
+    for (const n of SPARES) {
+      assert.deepEqual([await holdsCopy(n), await isCut(n)], [false, false], bed.name(n));
+      assert.equal(await bed.root(n, 'ls -A "$1"', bed.installer.dataDir), '', bed.name(n));
+    }
+    assert.equal(await bed.client(['sh', '-c', 'ls -d /tmp/raft-inspector-drill-* 2>/dev/null || :']), '');
+  }
+
+  /** Starts a drill whose check waits, and returns once the copy serves. */
+  async function startUntilChecking(): Promise<Running> {
+    fs.rmSync(bed.laptopPath('checking'), { force: true });
+    const running = bed.spawnCli(confirmed('--check', 'etcdctl put by-a-check 1 && touch checking && sleep 60'));
+    await waitFor('the check', async () => fs.existsSync(bed.laptopPath('checking')), 180_000);
+    return running;
+  }
+
+  async function killWhileChecking(): Promise<void> {
+    const running = await startUntilChecking();
+    running.kill('SIGKILL');
+    await running.ended;
+    for (const n of SPARES) assert.ok((await holdsCopy(n)) && (await isCut(n)), bed.name(n));
+  }
+
+  before(async () => {
+    bed = theBed();
+    const { generateIdentity, identityToRecipient } = await import('age-encryption');
+    const [identity, other] = [await generateIdentity(), await generateIdentity()];
+    await bed.client(['sh', '-c', 'echo "$1" >key.txt; echo "$2" >other.txt', 'sh', identity, other]);
+    keys = { ...(await writeKeys(bed, 'kept', 1)), secret: MARKER };
+    await bed.put('secret', MARKER);
+    const recipient = await identityToRecipient(identity);
+    await type(['snapshot', 'save', ...bed.hostFlags(), '--repo', 'repo', '--recipient', recipient], 0);
+  });
+
+  it('refuses the hosts of production, and any one of them', async () => {
+    for (const hosts of [[1, 2, 3], [3], [3, 4, 5]]) {
+      const { error, data, said } = await type<{ confirm: string }>(drill(['--identity', 'key.txt'], hosts), 4);
+      assert.equal(error?.rule, 'target-in-use', said);
+      await type(drill(['--identity', 'key.txt', '--execute', '--confirm', data.confirm], hosts), 4);
+    }
+    await bed.stopService(3);
+    assert.equal((await type(drill([], [3]), 4)).error?.rule, 'target-in-use');
+    await bed.startService(3);
+    await bed.waitHealthy();
+    assert.deepEqual([await isCut(3), await isCut(4)], [false, false]);
+  });
+
+  it('changes nothing in a preview, or without its confirmation', async () => {
+    const { data, next, said } = await type<{ confirm: string }>(drill(['--identity', 'key.txt']), 0);
+    ({ confirm } = data);
+    assert.match(next[0] ?? '', new RegExp(`--execute --confirm ${confirm}$`), said);
+    await type(drill(['--identity', 'key.txt', '--execute']), 2);
+    await type(drill(['--identity', 'key.txt', '--execute', '--confirm', '00000000']), 4);
+    await assertClean();
+  });
+
+  it('fails with a wrong key, and says so in the history of the repository', async () => {
+    const { data, said } = await type(drill(['--identity', 'other.txt', '--execute', '--confirm', confirm]), 3);
+    assert.equal(data.verdict, 'fail', said);
+    const { stdout } = await bed.cli(['drill', 'history', '--repo', 'repo', '--json']);
+    assert.match(stdout, /wrong-key/);
+    await assertClean();
+  });
+
+  it('fails with a failing check, and cleans up', async () => {
+    const { data, said } = await type(confirmed('--check', 'etcdctl get secret | grep -q another-value'), 3);
+    assert.deepEqual([data.verdict, data.rtoMs, data.restore?.cleanUp.isDone], ['fail', null, true], said);
+    await assertClean();
+  });
+
+  it('cleans up after Ctrl-C', async () => {
+    const running = await startUntilChecking();
+    running.kill('SIGINT');
+    const { code, stderr } = await running.ended;
+    assert.equal(code, 7, stderr);
+    await assertClean();
+  });
+
+  it('deletes nothing once its cut is gone, and goes on after the advice has been followed', async () => {
+    await killWhileChecking();
+    await bed.root(5, 'nft flush ruleset');
+    const { error, said } = await type(confirmed(), 4);
+    assert.equal(error?.rule, 'target-in-use', said);
+    for (const n of SPARES) assert.ok(await holdsCopy(n));
+    assert.match((await type(drill([], [4]), 2)).error?.message ?? '', /is unfinished/);
+    for (const n of SPARES) {
+      await bed.stopService(n);
+      await bed.root(n, 'find "$1" -mindepth 1 -delete', bed.installer.dataDir);
+    }
+    assert.equal((await type(confirmed('--rto', '1ms'), 10)).data.objectives[0]?.isDefault, undefined);
+    await assertClean();
+  });
+
+  it('gives way to a real recovery, which the next drill leaves alone', async () => {
+    await killWhileChecking();
+    const recover = ['recover', 'run', ...bed.hostFlags(SPARES), '--repo', 'repo', '--identity', 'key.txt'];
+    const { data, said } = await type<{ confirm: string; situation: string; risks: string[] }>(recover, 0);
+    assert.equal(data.situation, 'restore', said);
+    assert.match(data.risks.join('\n'), /unfinished restore drill/);
+    await type([...recover, '--execute', '--confirm', data.confirm], 0);
+    await bed.waitHealthy(SPARES);
+    for (const n of SPARES) assert.equal(await isCut(n), false);
+    assert.equal((await type(confirmed(), 4)).error?.rule, 'target-in-use');
+    assert.deepEqual(await bed.readAll(5), keys);
+  });
+
+  it('refuses an empty cluster, and with the override puts it back', async () => {
+    const peers = SPARES.map((n) => `${bed.name(n)}=https://${bed.address(n)}:2380`).join(',');
+    for (const n of SPARES) await bed.wipe(n);
+    for (const n of SPARES) {
+      await bed.root(n, 'sed -i "s|^ETCD_INITIAL_CLUSTER=.*|ETCD_INITIAL_CLUSTER=$1|" /etc/default/etcd', peers);
+      await bed.startService(n);
+    }
+    await bed.waitHealthy(SPARES);
+    assert.equal((await type(confirmed(), 4)).error?.rule, 'empty-cluster');
+    const { error } = await type(drill(['--override', 'empty-cluster'], [4, 5]), 4);
+    assert.match(error?.message ?? '', /is a member of a cluster with etcd-6/);
+    await type(confirmed('--override', 'empty-cluster', '--check', `etcdctl get secret | grep -q ${MARKER}`), 0);
+    await bed.waitHealthy(SPARES);
+    assert.deepEqual(await bed.readAll(4), {});
+    for (const n of SPARES) assert.equal(await holdsCopy(n), false);
+  });
+});

@@ -1,0 +1,100 @@
+// `drill run restore` without targets, and the choice of its point.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import type { DrillRecord } from '../../../src/engine/model/drill-record.ts';
+import { ensureBuilt } from '../../helpers/cli.ts';
+import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
+import { EtcdTrio } from '../../helpers/etcd-trio.ts';
+import { skipWithout } from '../../helpers/skip-without.ts';
+import { RunningShipper } from './shipper.ts';
+import { ETCD, etcdStore, type Store, tool } from './stores.ts';
+
+describe('live: a restore drill on this machine', function () {
+  this.timeout(240_000);
+  const at = (name: string): string => path.join(trio.root, name);
+  const has = (key: string): string => `test -n "$(${path.dirname(ETCD)}/etcdctl get ${key})"`;
+  let trio: EtcdTrio;
+  let store: Store;
+
+  function drill(code: number, ...words: string[]): DrillRecord {
+    const source = words.includes('--snapshot') ? [] : ['--repo', at('repo')];
+    const env = { ETCDCTL_ENDPOINTS: trio.endpoints[0]! };
+    const [scenario = 'restore', ...flags] = words[0]?.endsWith('.yaml') ? words : [undefined, ...words];
+    const places = ['--history', at('drills'), '--scratch', at('scratch')];
+    return tool(['drill', 'run', scenario, ...source, ...places, ...flags], code, env).data;
+  }
+
+  before(async function () {
+    skipWithout(this, etcdBinariesMissing());
+    ensureBuilt();
+    trio = await EtcdTrio.start('3.5', [], ['n1']);
+    store = etcdStore(trio);
+    fs.mkdirSync(at('scratch'));
+    await store.put('app/0', 'secret-0');
+    const shipper = new RunningShipper(store, at('repo'), { env: { ETCD_BINARY: ETCD } });
+    await shipper.event('snapshot');
+    for (const n of [1, 2, 3, 4]) await store.put(`app/${n}`, `secret-${n}`).then(() => shipper.catchUp());
+    await shipper.interrupt();
+  });
+  after(() => trio?.end());
+  afterEach(() => assert.deepEqual(fs.readdirSync(at('scratch')), []));
+
+  it('restores the newest state, checks the copy and not production, and writes the report', async () => {
+    const write = `${path.dirname(ETCD)}/etcdctl put app/by-a-check 1`;
+    const record = drill(0, '--check', has('app/4'), '--check', write, '--rto', '10m', '--output', at('q1'));
+    assert.ok(!('app/by-a-check' in (await store.readAll())));
+    const limits = record.objectives.map(({ name, limit, isDefault }) => [name, limit, isDefault]);
+    assert.deepEqual(limits, [
+      ['rtoMs', 600_000, undefined],
+      ['rpoMs', 86_400_000, true],
+    ]);
+    assert.deepEqual([record.engine, record.restore?.place.kind, record.restore?.point], ['etcd', 'local', 'latest']);
+    assert.match(record.statement[3] ?? '', /No target was named/);
+    assert.ok(fs.readFileSync(at('q1/report.html'), 'utf8').includes(record.restore?.snapshot?.sha256 ?? '-'));
+    const { runs } = tool(['drill', 'history', '--repo', at('repo')]).data;
+    assert.ok(runs.some(({ drillId }: DrillRecord) => drillId === record.drillId));
+  });
+
+  it('restores a given entry, and the same one for the same seed', () => {
+    const last = drill(0).restore?.reached?.index ?? 0;
+    assert.equal(drill(0, '--until', String(last - 1), '--check', `! ${has('app/4')}`).restore?.point, 'given');
+    const drawn = ['a', 'a', 'b', 'c'].map((seed) => drill(0, '--seed', seed).restore?.reached?.index);
+    assert.equal(drawn[0], drawn[1]);
+    assert.ok(new Set(drawn).size > 1);
+  });
+
+  it('fails on a check and on a missed objective, also from a drill file', () => {
+    assert.match(drill(3, '--check', has('app/absent')).problem ?? '', /own check/);
+    tool(['drill', 'init', 'restore', '-o', at('drill.yaml')]);
+    fs.appendFileSync(at('drill.yaml'), 'objectives: {rpoMs: 1}\n');
+    assert.equal(drill(10, at('drill.yaml')).verdict, 'fail');
+    drill(0, at('drill.yaml'), '--rpo', '1h');
+  });
+
+  it('restores a file, whose age has no default limit', () => {
+    tool(['snapshot', 'save', at('backup.db'), ...store.words]);
+    assert.deepEqual(
+      drill(0, '--snapshot', at('backup.db')).objectives.map(({ name }) => name),
+      ['rtoMs'],
+    );
+    fs.truncateSync(at('backup.db'), 10_000);
+    assert.equal(drill(3, '--snapshot', at('backup.db')).verdict, 'fail');
+  });
+
+  it('fails on a damaged segment, although it restores what comes before it', () => {
+    const names = fs.readdirSync(at('repo/log'), { recursive: true, encoding: 'utf8' });
+    fs.writeFileSync(
+      at(
+        `repo/log/${names
+          .filter((name) => name.endsWith('.gz'))
+          .sort()
+          .at(-1)}`,
+      ),
+      'damaged',
+    );
+    const { verdict, problem } = drill(3, '--check', has('app/0'));
+    assert.equal(verdict, 'fail');
+    assert.match(problem ?? '', /the backup is intact: log\//);
+  });
+});
