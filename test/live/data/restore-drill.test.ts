@@ -20,7 +20,7 @@ describe('live: a restore drill on this machine', function () {
   function drill(code: number, ...words: string[]): DrillRecord {
     const source = words.includes('--snapshot') ? [] : ['--repo', at('repo')];
     const env = { ETCDCTL_ENDPOINTS: trio.endpoints[0]! };
-    const [scenario = 'restore', ...flags] = words[0]?.endsWith('.yaml') ? words : [undefined, ...words];
+    const [scenario = '', ...flags] = words[0]?.endsWith('.yaml') ? words : ['restore', ...words];
     const places = ['--history', at('drills'), '--scratch', at('scratch')];
     return tool(['drill', 'run', scenario, ...source, ...places, ...flags], code, env).data;
   }
@@ -59,7 +59,7 @@ describe('live: a restore drill on this machine', function () {
   it('restores a given entry, and the same one for the same seed', () => {
     const last = drill(0).restore?.reached?.index ?? 0;
     assert.equal(drill(0, '--until', String(last - 1), '--check', `! ${has('app/4')}`).restore?.point, 'given');
-    const drawn = ['a', 'a', 'b', 'c'].map((seed) => drill(0, '--seed', seed).restore?.reached?.index);
+    const drawn = ['a', 'a', 'b', 'c', 'd', 'e'].map((seed) => drill(0, '--seed', seed).restore?.reached?.index);
     assert.equal(drawn[0], drawn[1]);
     assert.ok(new Set(drawn).size > 1);
   });
@@ -73,7 +73,7 @@ describe('live: a restore drill on this machine', function () {
   });
 
   it('restores a file, whose age has no default limit', () => {
-    tool(['snapshot', 'save', at('backup.db'), ...store.words]);
+    tool(['snapshot', 'save', '-o', at('backup.db'), ...store.words]);
     assert.deepEqual(
       drill(0, '--snapshot', at('backup.db')).objectives.map(({ name }) => name),
       ['rtoMs'],

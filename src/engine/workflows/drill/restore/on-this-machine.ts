@@ -2,6 +2,7 @@
 import { CheckFailedError, UsageError } from '../../../errors.ts';
 import type { FollowUp } from '../../../model/drill-record.ts';
 import { asSentence } from '../../../model/measure-words.ts';
+import type { SnapshotRehearsal } from '../../../model/verify-report.ts';
 import { rehearseSnapshot } from '../../../operations/rehearse/rehearse-snapshot.ts';
 import { planReplay } from '../../../operations/replay/plan.ts';
 import { untilAborted } from '../../../system/wait.ts';
@@ -32,7 +33,9 @@ async function rehearse(attempt: RestoreAttempt, request: RestoreRequest, backup
   const { recorder, restore } = attempt;
   const { beforeMs, binary, overrides, keys, progress } = request;
   const { checks: commands } = request.source.file;
-  const { fetched, until } = backup;
+  const { fetched } = backup;
+  // After damage, the newest state is the one before it, as in `recover run`.
+  const until = backup.until ?? (beforeMs === undefined ? fetched?.complete.index : undefined);
   const replay = fetched && (await planReplay({ ...fetched, members: [] }, { until, beforeMs, binary, overrides }));
   restore.reached = describeReached(backup, replay);
   const beganMs = recorder.nowMs();
@@ -47,9 +50,20 @@ async function rehearse(attempt: RestoreAttempt, request: RestoreRequest, backup
     overrides,
     progress,
   });
+  restore.keys = replay?.report.entries ? null : (report.snapshot.state?.keys ?? null);
+  noteRehearsal(attempt, report, commands, beganMs);
+}
+
+/** @throws {InspectorError} If the rehearsal has ended before the operator's checks could decide it. */
+function noteRehearsal(
+  attempt: RestoreAttempt,
+  report: SnapshotRehearsal,
+  commands: readonly string[],
+  beganMs: number,
+): void {
+  const { recorder, restore } = attempt;
   attempt.product = report.product ?? attempt.product;
   attempt.notTested.push(...report.limits.map((limit) => asSentence(limit)));
-  restore.keys = replay?.report.entries ? null : (report.snapshot.state?.keys ?? null);
   if (report.isolation !== null)
     restore.cut = { isProven: report.isolation.kind === 'namespace', detail: report.isolation.detail, allowed: [] };
   for (const { name, ok, atMs, durationMs } of report.phases)
