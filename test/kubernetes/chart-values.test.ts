@@ -60,6 +60,14 @@ describe('the values of the Helm chart', function () {
     assert.match(notes, /ignores them: keepAlive, replicaCount, report\./);
   });
 
+  it('passes on the checks of the rehearsals, hidden from the expansion of Kubernetes', () => {
+    const { args, notes } = render('rehearseEvery=7d', 'checks={/checks/a.sh,test -n "$(etcdctl get a)"}');
+    const checks = args.filter((word) => word.startsWith('--check'));
+    assert.deepEqual(checks, ['--check=/checks/a.sh', '--check=test -n "$$(etcdctl get a)"']);
+    assert.doesNotMatch(notes, /WARNING/);
+    assert.match(runHelm(['checks={/checks/a.sh}']).stderr, /Set rehearseEvery/);
+  });
+
   it('takes one recipient or a list', () => {
     const find = (value: string) => render(value).args.filter((word) => word.startsWith('--recipient'));
     assert.deepEqual(find('recipient=age1a'), ['--recipient=age1a']);

@@ -20,6 +20,8 @@ snapshotEvery: 24h
 keepWithin: 7d
 # A rehearsal needs the server's program in the image, and the private age key in identitySecret.
 rehearseEvery: ''
+# Shell commands that each rehearsal runs against the restored copy. Their programs have to be in the image.
+checks: []
 
 # Vault: the role to log in to with the pod's service account, and where its auth method is mounted.
 loginRole: ''

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { repoReadFlags, repoWriteFlags, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
 import { loginFlags, openWatchedCluster } from '../../cli/data/watched-cluster.ts';
-import { durationFlag, flagsIn, givenFlags, textFlag, type Values } from '../../cli/flags/common.ts';
+import { durationFlag, flagsIn, givenFlags, textFlag, textsFlag, type Values } from '../../cli/flags/common.ts';
 import { encryptionFlags } from '../../cli/flags/encryption.ts';
 import { rehearsalFlags } from '../../cli/flags/rehearsal.ts';
 import { type Answer, StreamCommand } from '../../cli/frame/base-command.ts';
@@ -78,6 +78,10 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     'snapshot-every': durationFlag({ summary: 'Time between snapshots (1h without a log)' }),
     ...retentionFlags,
     'rehearse-every': durationFlag({ summary: 'Prove a restore on a real server this often' }),
+    check: textsFlag(
+      '<command>',
+      "Your own check in each of those proofs, with the product's client pointed at the copy",
+    ),
     'wal-dir': textFlag('<dir>', 'WAL directory, if it is outside the data directory'),
     interval: durationFlag({ summary: 'Time between two uploads (default 1s)' }),
     standby: Flags.boolean({ summary: 'Wait while another instance is running, and take over when it fails' }),
@@ -132,7 +136,11 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
       'rehearse-every': everyMs,
       scratch,
     } = flags;
-    const passedOn = { ...givenFlags(proofFlags, flags), 'token-file': flags['rehearse-token-file'] };
+    const passedOn = {
+      ...givenFlags(proofFlags, flags),
+      'token-file': flags['rehearse-token-file'],
+      check: flags.check,
+    };
     return {
       overrides: [...this.checkOverrides(OVERRIDES['snapshot follow'])],
       intervalMs: flags.interval,
@@ -161,6 +169,10 @@ function checkFlags(flags: FlagValues, directory: string | undefined): void {
   for (const name of ['interval', 'snapshot-every', 'rehearse-every'] as const)
     if ((flags[name] ?? Infinity) < SHORTEST_MS[name])
       throw new UsageError(`--${name} is too short`, `Give at least ${SHORTEST_MS[name]}ms`);
+  if (flags.check !== undefined && flags['rehearse-every'] === undefined)
+    throw new UsageError('--check belongs to the scheduled proofs, and there are none', 'Add --rehearse-every 7d');
+  if (flags.check?.some((command) => command.trim() === ''))
+    throw new UsageError('a --check is empty, so it would always pass', 'Give a command, or leave the flag out');
   if (directory === undefined && flags['wal-dir'] !== undefined)
     throw new UsageError(
       '--wal-dir belongs to a data directory on this machine',

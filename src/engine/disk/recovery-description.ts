@@ -111,6 +111,8 @@ export interface ProductRecovery {
   readonly returningVoters: Readonly<Record<'recover' | 'restore', ReturningVoters>>;
   /** What a restored server does outside its cluster, as sentences about "it". */
   readonly restoreEffects?: readonly string[];
+  /** What those effects mean for an original that still serves. */
+  readonly copyEffects?: readonly string[];
   /** What a recovered copy can still do to an old cluster that runs, and how to prevent that. */
   readonly copyWarning?: { readonly message: string; readonly fix: string };
   /** The rules of findings about a file with which a server may refuse to start, and which it can do without. */

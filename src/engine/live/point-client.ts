@@ -1,3 +1,4 @@
+import { hostOf } from '../system/route.ts';
 import type { ClientVariables } from './client-conventions.ts';
 import type { Connection } from './connection.ts';
 
@@ -25,13 +26,11 @@ export function readClientVariable({ fork }: ClientVariables, name: string | und
  */
 export function pointClientAt(names: ClientVariables, target: ClientTarget, env: NodeJS.ProcessEnv): VariableChanges {
   const { endpoints, files, token, user, scope } = target;
-  const changes: VariableChanges = {};
+  const changes = removeDetours(names, endpoints, env);
   const set = (name: string | undefined, value: string | null = null): void => {
-    if (name === undefined) return;
-    changes[name] = value ?? undefined;
-    if (names.fork !== undefined) changes[name.replace(names.fork.replaces, names.fork.prefix)] = value ?? undefined;
+    for (const each of listSpellings(names, name)) changes[each] = value ?? undefined;
   };
-  const removed = [names.endpoints ?? [], names.detours ?? [], names.discovery, names.wantsTls].flat();
+  const removed = [names.endpoints ?? [], names.discovery, names.wantsTls].flat();
   for (const name of [...removed, names.caText, names.caDirectory]) set(name);
   set(names.endpoints?.at(-1), names.takesOneEndpoint === true ? endpoints[0] : endpoints.join(','));
   set(names.cacert, files?.ca);
@@ -51,4 +50,27 @@ export function pointClientAt(names: ClientVariables, target: ClientTarget, env:
     set(names.password, isSeparate ? user.password : null);
   }
   return changes;
+}
+
+/** Returns the changes to `env` with which a client connects to the endpoints directly. */
+export function removeDetours(
+  names: ClientVariables,
+  endpoints: readonly string[],
+  env: NodeJS.ProcessEnv,
+): VariableChanges {
+  const detours = (names.detours ?? []).flatMap((name) => listSpellings(names, name));
+  return { ...Object.fromEntries(detours.map((name) => [name, undefined])), ...bypassProxies(endpoints, env) };
+}
+
+function listSpellings({ fork }: ClientVariables, name: string | undefined): string[] {
+  if (name === undefined) return [];
+  return fork === undefined ? [name] : [name, name.replace(fork.replaces, fork.prefix)];
+}
+
+/** A proxy would reach its own loopback, or another machine at a private address. Other hosts may still need it. */
+function bypassProxies(endpoints: readonly string[], env: NodeJS.ProcessEnv): VariableChanges {
+  const hosts = [...new Set(endpoints.filter((endpoint) => !endpoint.startsWith('unix:')).map(hostOf))];
+  const extend = (list: string | undefined): string => (list === '*' ? list : [list || [], hosts].flat().join(','));
+  const { no_proxy: lower, NO_PROXY: upper, no_grpc_proxy: grpc } = env;
+  return { no_proxy: extend(lower || upper), NO_PROXY: extend(upper || lower), no_grpc_proxy: grpc && extend(grpc) };
 }

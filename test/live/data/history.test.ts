@@ -263,6 +263,37 @@ describe('live: the history of a repository of etcd', function () {
     assert.equal(protection().tasks.rehearsal.succeededAt, protection().provenAt);
   });
 
+  it("runs the operator's checks in each scheduled rehearsal, and shows one that fails", async () => {
+    tool(['snapshot', 'follow', ...repo, ...store.words, '--check', 'true'], 2);
+    tool(['snapshot', 'follow', ...repo, ...store.words, '--rehearse-every', '7d', '--check', ' '], 2);
+    await (await ship()).interrupt();
+    // This one has run no checks, so it puts nothing off.
+    rehearse(0);
+    const etcdctl = path.join(path.dirname(ETCD), 'etcdctl');
+    const checks = [`${etcdctl} put smoke a,b`, `${etcdctl} get app/5 | grep secret-5`].flatMap((each) => [
+      '--check',
+      each,
+    ]);
+    const env = { ETCD_BINARY: ETCD, ETCDCTL_ENDPOINTS: trio.endpoints.join(',') };
+    const words = ['--metrics', metrics, '--rehearse-every', '7d', ...checks];
+    const failing = started(new RunningShipper(store, at('repo'), { words, env }));
+    await untilMetric('task_failed\\{task="rehearsal"', (failed) => failed === 1);
+    await until('the warning', async () => /grep secret-5: exit 1/.test(failing.stdout), 30_000);
+    assert.deepEqual(outcomes().slice(0, 2), ['scheduled begun', 'scheduled failed']);
+    const { ok, detail, fix } = check('restore', 3);
+    assert.deepEqual([ok, fix], [false, 'Read the log of snapshot follow']);
+    assert.match(detail, /did not pass: --check/);
+    history(10);
+    await store.put('app/5', 'secret-5');
+    await failing.catchUp();
+    await failing.interrupt();
+
+    await started(new RunningShipper(store, at('repo'), { words, env })).event('rehearsed');
+    await untilMetric('task_failed\\{task="rehearsal"', (failed) => failed === 0);
+    assert.equal(check('restore').ok, true);
+    assert.equal(execFileSync(etcdctl, ['get', 'smoke'], { env, encoding: 'utf8' }), '');
+  });
+
   it('does not repeat at once a rehearsal that has ended together with its shipper', async () => {
     const script = `#!/bin/sh\ncase "$1" in --version) exec '${ETCD}' --version;; esac\ntouch '${at('begun')}'\nexec sleep 20\n`;
     fs.writeFileSync(at('slow-etcd'), script, { mode: 0o755 });

@@ -1,7 +1,7 @@
 {{- /* The names that were given a value and are not in values.yaml, as JSON. Helm itself adds `global` to a subchart. */}}
 {{- define "raft-protect.unknown" }}
 {{- $known := list "global" "image" "imagePullSecrets" "statefulset" "endpoints" "maxReplicas" "repo" "claim" "recipient" }}
-{{- $known = concat $known (list "snapshotEvery" "keepWithin" "rehearseEvery" "loginRole" "loginPath" "envSecret" "tokenSecret") }}
+{{- $known = concat $known (list "snapshotEvery" "keepWithin" "rehearseEvery" "checks" "loginRole" "loginPath" "envSecret" "tokenSecret") }}
 {{- $known = concat $known (list "tlsSecret" "caSecret" "bucketCaSecret" "identitySecret" "httpsProxy" "httpProxy" "noProxy") }}
 {{- $known = concat $known (list "extraArgs" "serviceAccountAnnotations" "podAnnotations" "podLabels" "podSecurityContext") }}
 {{- $known = concat $known (list "resources" "nodeSelector" "tolerations") }}

@@ -5,6 +5,7 @@
 {{- if not (or (hasPrefix "s3://" $repo) (and $v.claim (hasPrefix "/backups/" $repo))) }}
 {{- fail "A repository inside the pod would end with it. Set repo to s3://bucket/prefix, or set claim and a repo below /backups/." }}
 {{- end }}
+{{- if and $v.checks (not $v.rehearseEvery) }}{{ fail "The checks run in rehearsals. Set rehearseEvery, for example to 7d." }}{{ end }}
 {{- $flags := dict "repo" $repo "statefulset" $v.statefulset "endpoint" (join "," $v.endpoints) }}
 {{- $flags = merge $flags (dict "snapshot-every" $v.snapshotEvery "keep-within" $v.keepWithin "rehearse-every" $v.rehearseEvery) }}
 {{- if $v.loginRole }}{{ $flags = merge $flags (dict "login-role" $v.loginRole "login-path" $v.loginPath) }}{{ end }}
@@ -69,6 +70,10 @@ spec:
             {{- if $value }}
             - {{ printf "--%s=%v" $name $value | quote }}
             {{- end }}
+            {{- end }}
+            {{- range $v.checks }}
+            {{- /* Kubernetes would expand $(NAME), and turns $$ into $. */}}
+            - {{ printf "--check=%v" . | replace "$" "$$" | quote }}
             {{- end }}
             {{- range $v.extraArgs }}
             - {{ quote . }}

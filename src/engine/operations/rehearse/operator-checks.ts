@@ -10,7 +10,6 @@ import { askEndpoint } from '../../sites/endpoints/ask-endpoint.ts';
 import { speaksTls } from '../../system/http.ts';
 import { orElse } from '../../system/or-else.ts';
 import { readPem } from '../../system/pem-file.ts';
-import { hostOf } from '../../system/route.ts';
 import { type LoopbackPair, makeLoopbackPair } from '../../system/x509.ts';
 import { CheckFiles } from './check-files.ts';
 import { CheckRelay } from './check-relay.ts';
@@ -81,7 +80,6 @@ class CheckSetting {
     };
     return {
       ...pointClientAt(client.variables, { ...reached, followsRedirects: isRelayed }, this.env),
-      ...bypassProxies(endpoints, this.env),
       ...(pair !== null && this.files.trust(pair.certificate, this.env)),
       ...(isOwnCluster === true && this.files.wrap(client.wrapper, this.env)),
       RAFT_INSPECTOR_ENDPOINTS: endpoints.join(','),
@@ -136,12 +134,4 @@ class CheckSetting {
     const keyFile = pair === null ? files.writeKey(shown.key) : files.write('client.key', shown.key);
     return { ca, certificate: files.write('client.crt', shown.certificate), key: keyFile };
   }
-}
-
-/** A proxy would reach its own loopback, or another machine at a private address. Other hosts may still need it. */
-function bypassProxies(endpoints: readonly string[], env: NodeJS.ProcessEnv): VariableChanges {
-  const hosts = [...new Set(endpoints.filter((endpoint) => !endpoint.startsWith('unix:')).map(hostOf))];
-  const extend = (list: string | undefined): string => (list === '*' ? list : [list || [], hosts].flat().join(','));
-  const { no_proxy: lower, NO_PROXY: upper, no_grpc_proxy: grpc } = env;
-  return { no_proxy: extend(lower || upper), NO_PROXY: extend(upper || lower), no_grpc_proxy: grpc && extend(grpc) };
 }

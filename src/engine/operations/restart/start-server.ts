@@ -10,6 +10,7 @@ import { showList } from '../../model/measure-words.ts';
 import type { ManualStep } from '../../model/old-members.ts';
 import { runShell } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
+import { removeDetours } from '../../live/point-client.ts';
 import { type ClusterAccess, withoutRoute } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import type { Gate, StartChecks } from '../change/gate.ts';
@@ -265,7 +266,7 @@ function toUrl(endpoint: string, { tls }: Connection): string {
 /** Neither the command nor its output is ever shown or stored, because both may hold keys. */
 async function runUnsealCommand(
   command: string,
-  { host }: HostServer,
+  { host, product }: HostServer,
   seal: SealRules,
   own: Connection,
   { timeoutMs, unsealTimeoutMs = timeoutMs }: StartOptions,
@@ -274,7 +275,9 @@ async function runUnsealCommand(
   try {
     const caFile = own.tls?.ca == null ? null : path.join(directory, 'ca.crt');
     if (caFile !== null) fs.writeFileSync(caFile, own.tls?.ca ?? '');
-    const env = { ...seal.variables(toUrl(own.endpoints[0] ?? '', own), own, caFile), RAFT_INSPECTOR_HOST: host.name };
+    const url = toUrl(own.endpoints[0] ?? '', own);
+    const direct = removeDetours(product.client.variables, [url], process.env);
+    const env = { ...direct, ...seal.variables(url, own, caFile), RAFT_INSPECTOR_HOST: host.name };
     const { code, timedOut } = await runShell(command, { env, timeoutMs: unsealTimeoutMs });
     if (code !== 0)
       throw new CheckFailedError(

@@ -7,7 +7,13 @@ import {
 } from '../../disk/recovery-description.ts';
 import { client } from './client.ts';
 import type { HashicorpKind } from './live/api.ts';
-import { COPY_WARNINGS, hostAdviceFor, RESTORE_EFFECTS, returningVotersFor } from './recover/host-advice.ts';
+import {
+  COPY_EFFECTS,
+  COPY_WARNINGS,
+  hostAdviceFor,
+  RESTORE_EFFECTS,
+  returningVotersFor,
+} from './recover/host-advice.ts';
 import { snapshots } from './snapshot-formats.ts';
 
 const TARGETS: readonly TargetDescription[] = [
@@ -103,6 +109,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
     hostAdvice: hostAdviceFor(product),
     returningVoters: returningVotersFor(product),
     restoreEffects: RESTORE_EFFECTS[product],
+    copyEffects: COPY_EFFECTS[product],
     copyWarning: COPY_WARNINGS[product],
     startBarriers: product === 'consul' ? ['offline-too-long'] : [],
     cachingPrograms: [],

@@ -10,7 +10,7 @@ import { NEWEST_FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS, type SnapshotR
 import { Versions } from './replaceable.ts';
 
 const NAME = 'shipper.json';
-const LEASE_MS = 20_000;
+export const LEASE_MS = 20_000;
 export const RENEW_MS = 5000;
 
 /** Every object of the newest restore was read back or written after `atMs`, which never gets older than `limitMs`. */

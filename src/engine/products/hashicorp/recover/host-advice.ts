@@ -54,6 +54,12 @@ export const RESTORE_EFFECTS = {
   ],
 } as const;
 
+export const COPY_EFFECTS = {
+  consul: [],
+  nomad: ['Clients that reach the copy stop allocations that the other cluster still runs'],
+  vault: ['The copy does not see renewals, so it revokes leases and credentials that the other cluster still uses'],
+} as const;
+
 const MERGES = 'the two clusters merge, and either leader can overwrite the data of the other';
 
 /** The ways to the old cluster that lie in a server's settings or in encrypted values, and so remain in a copy. */

@@ -9,6 +9,7 @@ import { describeStateAsOf, stateOfSnapshot } from '../../../model/state-as-of.t
 import { describeRange, findReach, planReplay, type Replay } from '../../../operations/replay/plan.ts';
 import { refuseRepositoryWithLog } from '../../../operations/replay/repository-as-source.ts';
 import { openSnapshotSource } from '../../../operations/replay/sources.ts';
+import type { WatchedFeed } from '../../repository/feed.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../../../cluster/pick/backups.ts';
 import { describeObstacle, findLogs } from '../reach.ts';
@@ -19,11 +20,14 @@ import type { HostsPick } from './ranking.ts';
 import { describeAmount } from '../../../cluster/situation/judge.ts';
 import { withNames } from '../../../sites/paths/remote-files.ts';
 import { isRewind } from './target.ts';
-import type { RunBackup, RunOptions } from './options.ts';
+import type { RunBackup as NamedBackup, RunOptions } from './options.ts';
 
 const DAMAGED = 'repository-damaged';
 
-export type { RunBackup };
+export interface RunBackup extends NamedBackup {
+  /** Set if a shipper was feeding the repository before the hosts were surveyed. */
+  readonly feed?: WatchedFeed | undefined;
+}
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
   if (options.drill !== undefined) return options.drill.backup;
@@ -36,9 +40,11 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
   if (repo === undefined) return { snapshot: null };
   const { openRepository } = await import('../../repository/open.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');
+  const { watchFeed } = await import('../../repository/feed.ts');
   const wanted = { identity, timeline, beforeMs, until, ...readOptions(options) };
-  const fetched = await fetchBackup(await openRepository(repo), wanted);
-  return { snapshot: requireChecksum(fetched.snapshot.report, overrides), fetched };
+  const store = await openRepository(repo);
+  const fetched = await fetchBackup(store, wanted);
+  return { snapshot: requireChecksum(fetched.snapshot.report, overrides), fetched, feed: await watchFeed(store) };
 }
 
 /** The backup as a file from which a salvage can take what a member has lost. */

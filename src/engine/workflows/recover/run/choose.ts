@@ -30,6 +30,7 @@ import { gatherFacts, type Sources } from './gather.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { checkAgainstBackup } from './logins.ts';
+import { describeOtherFeeder } from './other-feeder.ts';
 import type { HostsPick } from './ranking.ts';
 import { forecastUnasked } from './refused-restore.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -48,9 +49,12 @@ export interface Chosen {
 export async function chooseCourse(sources: Sources): Promise<Chosen> {
   const witnesses = witnessesIn(sources.survey);
   const gatherer = new Gatherer(sources, witnesses);
-  const { decision, forecast } = await decideWith(decideCourse, gatherFacts(sources), gatherer);
+  const [{ decision, forecast }, feeder] = await Promise.all([
+    decideWith(decideCourse, gatherFacts(sources), gatherer),
+    describeOtherFeeder(sources),
+  ]);
   const bound = gatherer.bind(decision);
-  const warnings = describeUnsealing(bound.course, sources);
+  const warnings = [...feeder, ...describeUnsealing(bound.course, sources)];
   const givingUp = await forecastGivingUp(witnesses, decision, sources.options.hosts, sources.runCase.journal.rebuild);
   const all = mergeForecasts([forecastUnasked(sources.survey), { warnings }, forecast, givingUp]);
   return withProcedure({ ...bound, forecast: all, checkJoins: (host) => gatherer.checkJoinsAgain(host) }, sources);

@@ -31,6 +31,9 @@ export const OUTCOMES = [
 export type Mode = (typeof MODES)[number];
 export type Outcome = (typeof OUTCOMES)[number];
 
+/** The name of the checks that `--check` adds. */
+export const OWN_CHECK = 'check';
+
 /** A scheduled rehearsal is ended after this long. An attempt without an end then counts as killed. */
 export const ATTEMPT_LIMIT_MS = 6 * 3_600_000;
 

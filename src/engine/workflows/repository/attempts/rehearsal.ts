@@ -11,7 +11,7 @@ import type { Backup, Catalog } from '../history/types.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { DamagedObjectError } from '../read-log.ts';
 import { confirmDamage } from '../verify.ts';
-import type { Attempt, Ending, Evidence } from './attempt.ts';
+import { type Attempt, type Ending, type Evidence, OWN_CHECK } from './attempt.ts';
 import { findBasis } from './basis.ts';
 import { type Recorder, toEnding } from './recorder.ts';
 
@@ -19,8 +19,6 @@ import { type Recorder, toEnding } from './recorder.ts';
 const LOSSES: readonly RuleId[] = ['log-gap', 'no-good-backup'];
 /** These are about the content of the backup. Other refusals are about the command, or about this machine. */
 const FAULTS: readonly RuleId[] = ['other-history', 'forced-recovery'];
-/** The name of the checks that `--check` adds. */
-const OWN_CHECK = 'check';
 
 export class RepositoryRehearsal {
   /** It is read before the download, so that a proof is never credited to a later change. */

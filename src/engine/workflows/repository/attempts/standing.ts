@@ -34,12 +34,14 @@ export interface Standing {
 /**
  * The standing of the rehearsals includes the restore drills that say something about the backup.
  * @param older Attempts that are not in the history, the newest first.
+ * @param mode If given, the attempts of other modes are left out.
  */
 export async function readStanding(
   store: ObjectStore,
   kind: AttemptKind,
   nowMs: number,
   older: readonly Attempt[] = [],
+  mode?: Attempt['mode'],
 ): Promise<Standing> {
   const standing: Standing = {
     running: null,
@@ -52,7 +54,7 @@ export async function readStanding(
   };
   const others = kind === 'rehearsal' ? merge(listAttempts(store, 'drill'), older) : older;
   for await (const name of merge(listAttempts(store, kind), others)) {
-    if (name.mode === 'point' || isFuture(startOf(name), nowMs)) continue;
+    if (name.mode === 'point' || name.mode !== (mode ?? name.mode) || isFuture(startOf(name), nowMs)) continue;
     let attempt = older.find((each) => each === name);
     const read = async (): Promise<Attempt> => (attempt ??= await readAttempt(store, name));
     const isRecent = name.outcome === 'begun' && nowMs - startOf(name) <= ATTEMPT_LIMIT_MS;

@@ -1,7 +1,7 @@
 // The checks of `doctor --repo` that judge the history of rehearsals and verifications.
 import { type DoctorCheck, good, warning, wrong } from '../../../model/doctor-check.ts';
 import { showDuration, showTime } from '../../../model/measure-words.ts';
-import { type Attempt, describeOutcome, startOf } from '../attempts/attempt.ts';
+import { type Attempt, describeOutcome, OWN_CHECK, startOf } from '../attempts/attempt.ts';
 import type { Standing } from '../attempts/standing.ts';
 import type { Proofs } from './proofs.ts';
 import { GRACE_MS } from './tasks.ts';
@@ -53,7 +53,10 @@ function judgeFailure(failure: Attempt, proven: string, isWeak: boolean): Doctor
   const detail = `the last ${failure.kind} ${describeBriefly(failure)}; ${proven}`;
   if (failure.outcome === 'check-failed')
     return warning('restore', detail, `Check the command and the keys that it was given. ${REHEARSE}`);
-  if (failure.outcome !== 'damaged') return wrong('restore', detail, REHEARSE);
+  // The log has the output of the shipper's own checks, which a rehearsal without them would only hide.
+  const isOwn =
+    failure.mode === 'scheduled' && failure.content?.checks?.some(({ name, ok }) => name === OWN_CHECK && !ok);
+  if (failure.outcome !== 'damaged') return wrong('restore', detail, isOwn === true ? READ_THE_LOG : REHEARSE);
   return isWeak
     ? wrong('restore', detail, 'When there is a new snapshot, run snapshot rehearse --repo')
     : warning('restore', `${detail}. The newest state no longer depends on that damage`, REHEARSE);

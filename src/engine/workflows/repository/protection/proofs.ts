@@ -25,9 +25,16 @@ export interface Proofs extends Standing {
   readonly change: string | null;
 }
 
-export async function readProofs(store: ObjectStore, catalog: Catalog, task: TaskRecord | null, nowMs: number) {
+/** @param mode If given, only the attempts of that mode count. */
+export async function readProofs(
+  store: ObjectStore,
+  catalog: Catalog,
+  task: TaskRecord | null,
+  nowMs: number,
+  mode?: Attempt['mode'],
+) {
   const basis = await findBasis(catalog);
-  const standing = await readStanding(store, 'rehearsal', nowMs, listOlderAttempts(task, catalog, basis));
+  const standing = await readStanding(store, 'rehearsal', nowMs, listOlderAttempts(task, catalog, basis), mode);
   const { passed } = standing;
   const change = passed && findChange(passed.content?.basis, basis);
   return { ...standing, change, provenMs: passed !== null && change === null ? startOf(passed) : 0 } satisfies Proofs;
@@ -77,20 +84,24 @@ export function toTaskResult({ last, verdict, provenMs }: Proofs): Consultation[
   };
 }
 
-/** Tells the scheduler when the next rehearsal is due. With `mayWrite`, it first adds what the history lacks. */
+/**
+ * Tells the scheduler when the next rehearsal is due. With `mayWrite`, it first adds what the history lacks. With
+ * `hasChecks`, no other rehearsal takes the place of a scheduled one, because it may not have run the operator's checks.
+ */
 export async function consultHistory(
   store: ObjectStore,
   catalog: Catalog,
   timing: Pick<Task, 'everyMs' | 'retryMs'>,
-  { stored, mayWrite }: { stored: TaskRecord | null; mayWrite: boolean },
+  { stored, mayWrite, hasChecks }: { stored: TaskRecord | null; mayWrite: boolean; hasChecks?: boolean },
 ): Promise<Consultation> {
   for (const older of mayWrite ? listOlderAttempts(stored, catalog, await findBasis(catalog)) : [])
     if ((await findAttempt(store, older)) === null) await writeAttempt(store, older);
-  let proofs = await readProofs(store, catalog, stored, Date.now());
+  const read = () => readProofs(store, catalog, stored, Date.now(), hasChecks === true ? 'scheduled' : undefined);
+  let proofs = await read();
   if (mayWrite && proofs.last?.outcome === 'begun') {
     // The pause counts from now, because it may have run for hours. Other machines learn of the kill in this way too.
     await writeAttempt(store, withEnding(proofs.last, { outcome: 'killed', detail: 'it was killed' }));
-    proofs = await readProofs(store, catalog, stored, Date.now());
+    proofs = await read();
   }
   return { last: toTaskResult(proofs), dueAtMs: findDueMs(proofs, catalog, timing) };
 }

@@ -234,9 +234,10 @@ export class Protector {
     if (retention !== undefined) add('prune', snapshotEveryMs ?? PRUNE_MS, { run: () => this.prune(retention) });
     if (rehearsal !== undefined) {
       const timing = { everyMs: rehearsal.everyMs, retryMs: RETRY_MS.rehearsal };
+      const hasChecks = rehearsal.flags.check !== undefined;
       add('rehearsal', rehearsal.everyMs, {
         consult: async (stored, mayWrite) =>
-          consultHistory(this.store, await this.view.readCatalog(), timing, { stored, mayWrite }),
+          consultHistory(this.store, await this.view.readCatalog(), timing, { stored, mayWrite, hasChecks }),
         run: () => this.rehearse(rehearsal),
       });
     }

@@ -3,11 +3,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { InspectorError } from '../../../errors.ts';
+import { InspectorError, RefusedError } from '../../../errors.ts';
 import { tether } from '../../../sites/tether.ts';
 import { resultOrError } from '../../../live/failures.ts';
 import { findIsolationObstacle } from '../../../live/servers/isolation.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
+import { checkCommand } from '../../../operations/steps/check-command.ts';
 import type { Product } from '../../../products/product.ts';
 import { ATTEMPT_LIMIT_MS, type Ending, newAttempt, withEnding } from '../attempts/attempt.ts';
 import { findAttempt, writeAttempt } from '../attempts/objects.ts';
@@ -32,7 +33,8 @@ export interface RehearsalPlan {
   readonly tool: string;
   readonly scratch: string | undefined;
   /** They are passed on to `snapshot rehearse`. */
-  readonly flags: Readonly<Record<string, string | boolean | undefined>> & {
+  readonly flags: Readonly<Record<string, string | boolean | readonly string[] | undefined>> & {
+    readonly check?: readonly string[] | undefined;
     readonly identity?: string | undefined;
     readonly binary?: string | undefined;
     readonly 'unseal-command'?: string | undefined;
@@ -62,6 +64,12 @@ export async function findLacks(
       hint: 'Install it here, or name it with --binary',
       fatal: `the program of ${title} was not found`,
     });
+  for (const [at, command] of (flags.check ?? []).entries())
+    for (const obstacle of (await checkCommand(command, { what: `--check number ${at + 1}` })).obstacles)
+      lacks.push({
+        message: obstacle instanceof RefusedError ? obstacle.reason : obstacle.message,
+        hint: obstacle.hint,
+      });
   if (server?.startsSealed !== true) return lacks;
   if (flags['unseal-command'] === undefined)
     lacks.push({ message: `the restored ${title} would stay sealed`, hint: 'Add --unseal-command' });
@@ -119,7 +127,9 @@ function toRan(error: unknown): Ran {
 function runCommand(plan: RehearsalPlan, repo: string, env: NodeJS.ProcessEnv, stopped: AbortSignal): Promise<Ran> {
   return withBackupScratch(plan.scratch, 'proof', async (scratch): Promise<Ran> => {
     const flags = { ...plan.flags, repo, scratch, history: scratch, timeout: `${ATTEMPT_LIMIT_MS}ms` };
-    const words = Object.entries(flags).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}=${value}`]));
+    const words = Object.entries(flags).flatMap(([name, value]) =>
+      [value ?? []].flat().map((each) => `--${name}=${each}`),
+    );
     const [file, script] = plan.program;
     const child = tether(
       spawn(file, [script, 'snapshot', 'rehearse', ...words, '--json'], {

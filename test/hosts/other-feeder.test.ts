@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import type { RunReport } from '../../src/engine/model/run-report.ts';
+import { type Running, useBed, waitFor } from './bed/bed.ts';
+import { envelopeOf } from './drill-on-bed.ts';
+
+for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
+  describe(`hosts: recover run on a repository of ${product} that a shipper feeds`, function () {
+    this.timeout(300_000);
+    this.bail(true);
+    const bed = useBed({ product, hosts: 1, spares: 1 });
+    let shipper: Running;
+    let isWriting = true;
+    let writes: Promise<void> | undefined;
+
+    async function findWarning(host: number, ...words: string[]): Promise<string | undefined> {
+      const answer = await bed().cli([
+        'recover',
+        'run',
+        ...bed().hostFlags([host]),
+        '--repo',
+        'repo',
+        '--json',
+        ...words,
+      ]);
+      const risks = envelopeOf<RunReport>(answer).data?.risks;
+      assert.ok(risks, answer.stdout);
+      return risks.find((risk) => risk.includes('drill run restore'));
+    }
+
+    function readLease(): { isReleased?: boolean; shipped: { index: number; completeAtMs: number } | null } {
+      return JSON.parse(fs.readFileSync(bed().laptopPath('repo/shipper.json'), 'utf8'));
+    }
+
+    before(async () => {
+      await bed().put('first', 'kept');
+      shipper = bed().spawnCli(['snapshot', 'follow', ...bed().hostFlags(), '--repo', 'repo']);
+      await waitFor('the shipper', () => shipper.stdout.includes('"snapshot"'), 120_000, 300);
+      await waitFor('a proof', () => (readLease().shipped?.completeAtMs ?? 0) > 0);
+    });
+    after(async () => {
+      isWriting = false;
+      await writes;
+    });
+
+    it('warns on a spare, and names the drill', async () => {
+      const warning = (await findWarning(2)) ?? '';
+      assert.match(warning, /^Another cluster still serves and feeds this repository/);
+      assert.equal(warning.includes('revokes leases'), product === 'vault');
+    });
+
+    it('does not warn on the cluster that feeds it, also in a rewind while clients write', async () => {
+      assert.equal(await findWarning(1), undefined);
+      const { index = 0 } = readLease().shipped ?? {};
+      writes = (async () => {
+        // oxlint-disable-next-line no-unmodified-loop-condition -- the test ends the loop
+        for (let n = 0; isWriting; n++) await bed().put('busy', String(n));
+      })();
+      await waitFor('more entries', () => (readLease().shipped?.index ?? 0) > index);
+      assert.equal(await findWarning(1, '--until', String(index), '--replace', bed().name(1)), undefined);
+      isWriting = false;
+      await writes;
+    });
+
+    it('does not warn right after the loss of that cluster, although the shipper runs', async () => {
+      await bed().stopService(1);
+      assert.equal(await findWarning(2), undefined);
+      assert.notEqual(readLease().isReleased, true);
+    });
+
+    if (product === 'etcd')
+      it('warns on a spare that serves an earlier copy', async () => {
+        const restore = ['recover', 'run', ...bed().hostFlags([2]), '--repo', 'repo', '--json'];
+        const { confirm } = envelopeOf<RunReport>(await bed().cli(restore)).data;
+        const restored = await bed().cli([...restore, '--execute', '--confirm', String(confirm)]);
+        assert.equal(restored.code, 0, restored.stdout);
+        await bed().startService(1);
+        for (let n = 0; n < 20; n++) await bed().put('later', String(n));
+        const sinceMs = Date.now();
+        await waitFor('a new proof', () => (readLease().shipped?.completeAtMs ?? 0) > sinceMs);
+        assert.match((await findWarning(2)) ?? '', /^Another cluster still serves/);
+      });
+  });
