@@ -1,8 +1,11 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { ClusterKind } from '../../../live/cluster.ts';
+import { type Finding, finding } from '../../../model/finding.ts';
+import { showList, showTime } from '../../../model/measure-words.ts';
 import { type HookedMember, hookLine } from '../../../operations/restart/hook-service.ts';
 import { type PlanEvent, PlanJournal, readPlanEvents } from '../../../operations/steps/plan-journal.ts';
+import { orElse } from '../../../system/or-else.ts';
 import type { Reach } from './drill-plan.ts';
 
 /** The keys of a drill, which range from `<prefix>1` to `<prefix><upTo>`. */
@@ -125,6 +128,24 @@ export class DrillJournal extends PlanJournal<DrillEvent> {
 /** Like `unfinished` for a drill on hosts, without writing anything. */
 export function findUnfinishedDrill(history: string): readonly string[] | null {
   return unfinishedIn(readPlanEvents<DrillEvent>(path.join(history, FILE_NAMES.hosts), FILE_NAMES.hosts));
+}
+
+/**
+ * A drill that is running or was killed has no record in the history yet, so only its journal shows it. A journal that
+ * this user cannot read is reported too, because it is removed when its drill ends.
+ */
+export function warnOfUnfinishedDrills(history: string): Finding[] {
+  return Object.values(FILE_NAMES).flatMap((name) => {
+    const events = orElse(() => readPlanEvents<DrillEvent>(path.join(history, name), name), null);
+    if (events !== null && unfinishedIn(events) === null) return [];
+    const { stopped = [] } = changesIn(events ?? []) ?? {};
+    const began = events?.findLast(({ event }) => event === 'begin') ?? events?.[0];
+    const message =
+      `a drill on your own cluster${began === undefined ? '' : `, begun at ${showTime(began.at)},`} has not ended` +
+      (stopped.length === 0 ? '' : `, and ${showList(stopped)} may still be down`);
+    const fix = 'Unless it is still running, run its command again, which first brings the cluster back';
+    return [finding('drill-unfinished', 'warn', message, { fix })];
+  });
 }
 
 function unfinishedIn(events: readonly DrillEvent[]): readonly string[] | null {
