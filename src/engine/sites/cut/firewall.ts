@@ -1,0 +1,147 @@
+// Writes the rules of a cut for nftables or iptables. They keep no state, so they treat a connection that was open before
+// the cut like a new one, and need no connection tracking.
+import net from 'node:net';
+
+export type FirewallProgram = 'nft' | 'iptables';
+
+/** Traffic that passes the cut, in both directions. */
+export interface Passage {
+  /** An IP address or a network. Any, if absent. */
+  readonly peer?: string;
+  readonly protocol?: 'tcp' | 'udp' | 'vrrp';
+  readonly localPort?: number;
+  readonly peerPort?: number;
+  /** The only side that may open a TCP connection. */
+  readonly opener?: 'host' | 'peer';
+}
+
+/** The port of the discard service. Connections to it have a rule of their own, which counts them. */
+export const PROBE_PORT = 9;
+
+/** These lead only to the host itself and to its containers, whose way out is cut where the host forwards it. */
+const LOCAL_INTERFACES = ['lo', 'docker0', 'podman0'];
+/** Multicast listeners and neighbour discovery, without which IPv6 stops working (RFC 4890, 4.4.1). */
+const NEIGHBOUR_TYPES = [130, 131, 132, 133, 134, 135, 136, 143];
+/** Errors, among them those that find the largest packet of a path. */
+const ERROR_TYPES = { 4: [3, 11], 6: [1, 2, 3] };
+const PROTOCOL_NUMBERS = { tcp: 6, udp: 17, vrrp: 112 };
+
+type Direction = 'in' | 'out';
+
+interface Dialect {
+  pass(passage: Passage, direction: Direction): string;
+  passInterface(name: string, direction: Direction): string;
+  passIcmp(family: 4 | 6, type: number): string;
+  readonly countProbe: string;
+  readonly reject: readonly string[];
+  readonly drop: string;
+  frame(chains: Readonly<Record<'input' | 'output' | 'forward', readonly string[]>>): string[];
+}
+
+function familyOf(peer: string): 4 | 6 {
+  const [, address = ''] = /^([\da-f:.]+)(?:\/\d{1,3})?$/i.exec(peer) ?? [];
+  if (net.isIP(address) === 0) throw new Error(`"${peer}" is not an IP address or a network`);
+  return net.isIPv4(address) ? 4 : 6;
+}
+
+/** The ports of a packet, and whether it may not be the first of a connection. */
+function orient({ localPort, peerPort, opener }: Passage, direction: Direction) {
+  return direction === 'out'
+    ? { from: localPort, to: peerPort, isReply: opener === 'peer' }
+    : { from: peerPort, to: localPort, isReply: opener === 'host' };
+}
+
+const joinWords = (...words: (string | false)[]): string => words.filter((word) => word !== false).join(' ');
+
+const NFT: Dialect = {
+  pass(passage, direction) {
+    const { peer, protocol } = passage;
+    const { from, to, isReply } = orient(passage, direction);
+    return joinWords(
+      peer !== undefined && `${familyOf(peer) === 4 ? 'ip' : 'ip6'} ${direction === 'out' ? 'daddr' : 'saddr'} ${peer}`,
+      protocol !== undefined && `meta l4proto ${PROTOCOL_NUMBERS[protocol]}`,
+      from !== undefined && `${protocol} sport ${from}`,
+      to !== undefined && `${protocol} dport ${to}`,
+      isReply && 'tcp flags & (syn | ack) != syn',
+      'accept',
+    );
+  },
+  passInterface: (name, direction) => `${direction === 'out' ? 'oifname' : 'iifname'} "${name}" accept`,
+  passIcmp: (family, type) => `${family === 4 ? 'icmp' : 'icmpv6'} type ${type} accept`,
+  countProbe: `tcp dport ${PROBE_PORT} counter reject with tcp reset`,
+  reject: ['meta l4proto 6 reject with tcp reset', 'reject'],
+  drop: 'drop',
+  frame: (chains) => [
+    // A table can be deleted only if it exists. The whole file is one transaction.
+    'table inet raft_inspector_cut',
+    'delete table inet raft_inspector_cut',
+    'table inet raft_inspector_cut {',
+    ...Object.entries(chains).flatMap(([hook, rules]) => [
+      `  chain ${hook} {`,
+      `    type filter hook ${hook} priority -1; policy accept;`,
+      ...rules.map((rule) => `    ${rule}`),
+      '  }',
+    ]),
+    '}',
+  ],
+};
+
+/** One file serves both families: each program skips the rules that are marked for the other. */
+const IPTABLES: Dialect = {
+  pass(passage, direction) {
+    const { peer, protocol } = passage;
+    const { from, to, isReply } = orient(passage, direction);
+    return joinWords(
+      peer !== undefined && `-${familyOf(peer)} ${direction === 'out' ? '-d' : '-s'} ${peer}`,
+      protocol !== undefined && `-p ${PROTOCOL_NUMBERS[protocol]}`,
+      from !== undefined && `--sport ${from}`,
+      to !== undefined && `--dport ${to}`,
+      isReply && '! --tcp-flags SYN,ACK SYN',
+      // The host's own rules still apply.
+      '-j RETURN',
+    );
+  },
+  passInterface: (name, direction) => `${direction === 'out' ? '-o' : '-i'} ${name} -j RETURN`,
+  passIcmp: (family, type) => `${family === 4 ? '-4 -p icmp --icmp-type' : '-6 -p 58 --icmpv6-type'} ${type} -j RETURN`,
+  countProbe: `-p tcp --dport ${PROBE_PORT} -j REJECT --reject-with tcp-reset`,
+  reject: ['-p tcp -j REJECT --reject-with tcp-reset', '-j REJECT'],
+  drop: '-j DROP',
+  frame(chains) {
+    const named = Object.entries(chains).map(([hook, rules]) => ({ name: `RAFT-CUT-${hook.toUpperCase()}`, rules }));
+    return [
+      '*filter',
+      ...named.map(({ name }) => `:${name} - [0:0]`),
+      ...named.flatMap(({ name, rules }) => rules.map((rule) => `-A ${name} ${rule}`)),
+      'COMMIT',
+    ];
+  },
+};
+
+/** What leaves is rejected, so that no program waits. What arrives is dropped, because an answer would be a packet. */
+export function renderRules(program: FirewallProgram, passages: readonly Passage[]): string {
+  const dialect = program === 'nft' ? NFT : IPTABLES;
+  const pass = (direction: Direction): string[] => [...new Set(passages.map((each) => dialect.pass(each, direction)))];
+  const local = (direction: Direction): string[] => [
+    ...LOCAL_INTERFACES.map((name) => dialect.passInterface(name, direction)),
+    ...NEIGHBOUR_TYPES.map((type) => dialect.passIcmp(6, type)),
+  ];
+  const errors = ([4, 6] as const).flatMap((family) =>
+    ERROR_TYPES[family].map((type) => dialect.passIcmp(family, type)),
+  );
+  const forwarded = passages
+    .filter(({ peer }) => peer !== undefined)
+    .flatMap((each) => [dialect.pass(each, 'out'), dialect.pass(each, 'in')]);
+  return dialect
+    .frame({
+      input: [...local('in'), ...pass('in'), ...errors, dialect.drop],
+      output: [...local('out'), ...pass('out'), dialect.countProbe, ...dialect.reject],
+      forward: [...new Set(forwarded), ...dialect.reject],
+    })
+    .join('\n');
+}
+
+/** Adds up the packets in the lines that nft or iptables prints for the rule that counts probes. */
+export function parseProbeCount(lines: readonly string[]): number | null {
+  const counts = lines.flatMap((line) => /(?:packets|-c) (\d+)/.exec(line)?.[1] ?? []);
+  return counts.length === 0 ? null : counts.reduce((sum, count) => sum + Number(count), 0);
+}

@@ -1,0 +1,3 @@
+# Ends a trial at once. Takes its id.
+. ./place.sh
+take_back "$1"
