@@ -41,7 +41,7 @@ for (const [product, write] of Object.entries(WRITES) as [keyof typeof WRITES, s
         bed().spawnOnLaptop(['sh', '-c', `exec timeout 600 ${decoy.start}`], plain);
         await bed().laptop(`for n in $(seq 60); do ${decoy.isUp} && break; sleep 1; done`, plain);
       }
-      const file = `scenario: follower-stop\n${LENIENT.replace('objectives: {', '$&failureRatePercent: 100, ')}checks: ${JSON.stringify([write, 'raft-inspector member list'])}\n`;
+      const file = `scenario: follower-stop\n${LENIENT.replace('electionMs: 900000', 'failureRatePercent: 100')}checks: ${JSON.stringify([write, 'raft-inspector member list'])}\n`;
       fs.writeFileSync(bed().laptopPath('drill.yaml'), file, { mode: 0o644 });
       // Without certificates in the shell, those of a host are used.
       const options = { env: SHELL, credentials: product !== 'etcd' && product !== 'native' };

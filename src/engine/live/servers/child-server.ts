@@ -214,19 +214,24 @@ export async function withScratch<T>(
     killRunning();
     remove();
   };
-  // Node runs no exit handlers when it dies of a signal. A command that handles the signal ends in its own way.
-  const onSignal = (signal: (typeof ENDING_SIGNALS)[number]): void => {
-    if (process.listenerCount(signal) === 1) process.exit(128 + os.constants.signals[signal]);
-  };
   process.once('exit', onExit);
-  for (const signal of ENDING_SIGNALS) process.on(signal, onSignal);
+  for (const signal of ENDING_SIGNALS) process.on(signal, exitUnlessHandled);
   try {
     return await work(directory);
   } finally {
     process.off('exit', onExit);
-    for (const signal of ENDING_SIGNALS) process.off(signal, onSignal);
+    for (const signal of ENDING_SIGNALS) process.off(signal, exitUnlessHandled);
     remove();
   }
+}
+
+/**
+ * Node runs no exit handlers when it dies of a signal. A command that handles the signal ends in its own way. This
+ * function listens once for each scratch directory that exists.
+ */
+function exitUnlessHandled(signal: (typeof ENDING_SIGNALS)[number]): void {
+  if (process.listeners(signal).every((listener) => listener === exitUnlessHandled))
+    process.exit(128 + os.constants.signals[signal]);
 }
 
 /** Vault creates the directory of an audit log with the mode of the file, and its owner may then not enter it. */
