@@ -4,7 +4,7 @@ import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record
 import type { Finding } from '../../engine/model/finding.ts';
 import { drillName, findOperator, isSameDrill } from '../../engine/workflows/drill/page.ts';
 import { keyFactWords, limitWords, objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
-import { listRestoreFacts } from '../../engine/workflows/drill/restore-facts.ts';
+import { listRealChecks, listRestoreFacts } from '../../engine/workflows/drill/restore-facts.ts';
 import { obstacleLines } from './obstacles.ts';
 import { capitals, checks, grid, head, type Paragraph, paragraphs, table, unwrapped } from './screen.ts';
 import type { Lines, Style } from './style.ts';
@@ -143,7 +143,9 @@ function bars({ timeline: { fromMs, toMs, brackets, phases } }: DrillRecord, sty
   ]);
 }
 
-function summaryCells({ checks: list, followUps, startedAt, verdict }: DrillRecord): string[] {
+function summaryCells(record: DrillRecord): string[] {
+  const { followUps, startedAt, verdict } = record;
+  const list = record.restore === undefined ? record.checks : listRealChecks(record);
   const made = list.filter((check) => check.ok !== null);
   const passed = made.filter((check) => check.ok).length;
   const skipped = list.length > made.length ? ` (${list.length - made.length} not run)` : '';

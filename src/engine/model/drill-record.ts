@@ -102,6 +102,14 @@ export const reportEventSchema = z.object({
 });
 export type ReportEvent = z.output<typeof reportEventSchema>;
 
+/** `bound` says whether the last entry was written `before` or `after` that time. Without it, the time is exact. */
+const reachedState = z.object({
+  index: count.nullable(),
+  time: maybeText,
+  bound: z.enum(['exact', 'before', 'after']).optional(),
+  replayed: count,
+});
+
 /** What a restore drill has restored, and where. A fact is null if the drill ended before it was known. */
 export const restoreSchema = z.object({
   /** What was given to `--repo` or `--snapshot`. */
@@ -111,7 +119,7 @@ export const restoreSchema = z.object({
   /** Whether it is the newest state, one that the operator named, or one that the seed drew. */
   point: z.enum(['latest', 'given', 'drawn']),
   /** The last entry of the copy, the time of that state, and how many entries of the log were replayed to reach it. */
-  reached: z.object({ index: count.nullable(), time: maybeText, replayed: count }).nullable(),
+  reached: reachedState.nullable(),
   /** The number of keys in the copy, if the product tells it. */
   keys: count.nullable(),
   /** `local` is one server on the operator's machine. `hosts` of the record has the details. */
@@ -164,14 +172,7 @@ export const drillRecordSchema = z.object({
       bytes: count,
       takenAt: maybeText,
       /** The restored state, and how many entries of the log were replayed. Records up to 0.4.0 do not say. */
-      reached: z
-        .object({
-          index: count.nullable(),
-          time: maybeText,
-          bound: z.enum(['exact', 'before', 'after']).optional(),
-          replayed: count,
-        })
-        .optional(),
+      reached: reachedState.optional(),
     })
     .optional(),
   /** Set for a restore drill. `cluster` then holds a label for the source, and the command. */

@@ -1,3 +1,4 @@
+import type { CheckLine } from './check-line.ts';
 import type { InstallerProcedure } from './cluster-installer.ts';
 import type { DraftedEdit } from './forecast.ts';
 import type { Salvage } from './salvage.ts';
@@ -106,6 +107,22 @@ export interface RestoreTarget {
   readonly timeline?: number;
 }
 
+/** A snapshot as it is stored, which may be encrypted. */
+export interface StoredBackup {
+  readonly path: string;
+  readonly bytes: number;
+  readonly sha256: string;
+  readonly takenAt: string | null;
+}
+
+export interface RestoredBackup extends StoredBackup {
+  readonly asOf: StateAsOf;
+  /** How many entries of the log were replayed on the snapshot. */
+  readonly replayed: number;
+  /** Null if the product does not tell it. */
+  readonly keys: number | null;
+}
+
 /** The answer of `recover run`. After a change, the case keeps it in `run.json`. All times are ISO 8601. */
 export interface RunReport {
   /** `partial` means that the cluster does not have all its voters yet. */
@@ -125,6 +142,8 @@ export interface RunReport {
   readonly source: string | null;
   /** With `--before` or `--until`, the state that the cluster goes back to. */
   readonly rewind?: StateAsOf;
+  /** In the situation `restore`, once the new data is built: what it holds, and the checks of that. */
+  readonly restored?: RestoredBackup & { readonly checks: readonly CheckLine[] };
   /** What may be lost, as sentences. `verdict` is `none` only if that is proven. */
   readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
   /** Set if the data of the source is damaged, with what is saved of it. */

@@ -12,6 +12,8 @@ export interface RestoredState {
 }
 
 const BOUNDS = { exact: 'as of', before: 'written by', after: 'written after' } as const;
+/** What goes before the age of a state whose time is only a bound. */
+export const AGE_BOUNDS = { exact: '', before: 'at least ', after: 'at most ' } as const;
 
 export function describeSnapshot({ path, bytes, takenAt }: { path: string; bytes: number; takenAt: string | null }) {
   return `${path} (${showSize(bytes)}${isTime(takenAt) ? `, taken at ${showTime(takenAt)}` : ''})`;

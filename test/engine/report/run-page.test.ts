@@ -49,6 +49,30 @@ describe('report: the page of recover run', () => {
     assert.match(built.says['Not tested'] ?? '', /These checks could not be made: /);
   });
 
+  it('gives the digest, the keys and the checks of a restored backup, and its loss as a duration', async () => {
+    const { startedAt } = sampleRun(caseDir);
+    const time = new Date(Date.parse(startedAt) - 42_000).toISOString();
+    const restored = {
+      path: 'a.snap',
+      bytes: 1,
+      sha256: 'ab'.repeat(32),
+      takenAt: null,
+      asOf: { index: 900, time, bound: 'exact' as const, missing: null },
+      replayed: 800,
+      keys: 20,
+      checks: [{ name: 'verify: leader', ok: true, detail: 'it leads' }],
+    };
+    const run = { situation: 'restore' as const, restored, events: [runEvent('restore', 'cp-1', 0, 1)] };
+    const { figures, keyFacts = [], checks, says } = await page(run);
+    assert.deepEqual([figures[2], keyFacts[0]?.sha256, checks], ['42 s', restored.sha256, restored.checks]);
+    assert.match(keyFacts[1]?.value ?? '', /20 keys\. 800 log entries/);
+    assert.match(says['Data loss (RPO)'] ?? '', /42 s old when the recovery began/);
+    for (const change of [{ state: 'undone' as const }, { events: [] }])
+      assert.equal((await page({ ...run, ...change })).keyFacts, undefined);
+    fs.writeFileSync(path.join(caseDir, 'run.json'), JSON.stringify(sampleRun(caseDir, run)));
+    assert.deepEqual(readRunRecord(caseDir)?.restored, restored);
+  });
+
   it('says that a rehearsal was skipped, and why', async () => {
     const skipped = runEvent('rehearse', null, 0, 0, { status: 'skipped', detail: 'no etcd program was found' });
     const { says } = await page({ events: [skipped] });

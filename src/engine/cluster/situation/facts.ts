@@ -7,7 +7,7 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { TermRun } from '../../model/member-report.ts';
 import type { VoterAnswer } from '../../model/other-voters.ts';
 import type { IndexRange } from '../../model/pick-report.ts';
-import type { OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
+import type { RestoredBackup, OldVoter, OldVoters, RunReport } from '../../model/run-report.ts';
 import type { Salvage } from '../../model/salvage.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { WorkloadState } from '../../model/workload.ts';
@@ -35,6 +35,8 @@ export interface Rebuild {
     readonly terms?: readonly TermRun[];
   };
   readonly isKubernetes: boolean;
+  /** Set for a restore, except in the journal of an older release. */
+  readonly backup?: RestoredBackup;
   /** What the operator has to know about the new data, for the report. */
   readonly notes?: readonly string[];
 }

@@ -12,7 +12,7 @@ import {
   RTO_TITLE,
 } from '../../report/words.ts';
 import { counted, showDuration, showSize, showTime } from '../../model/measure-words.ts';
-import { findAgeMs } from '../../report/backup-words.ts';
+import { AGE_BOUNDS, findAgeMs } from '../../report/backup-words.ts';
 import { listFacts, plainTile } from '../../report/parts.ts';
 import { DAY_MS, nameQuarter } from './period.ts';
 import { listRealChecks, listRestoreFacts } from './restore-facts.ts';
@@ -67,7 +67,7 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
     trend: buildTrend([...earlier, record], record),
     provenance: record.provenance,
     artefacts: record.artefacts,
-    source: isOfBackup ? null : { name: 'Drill file', text: record.drillFile },
+    source: record.backup === undefined ? { name: 'Drill file', text: record.drillFile } : null,
     controls: record.controls,
   };
 }
@@ -187,12 +187,17 @@ function buildTiles(record: DrillRecord, before: DrillRecord | null): ReportTile
 function backupTiles(record: DrillRecord, { reached, takenAt, bytes }: NonNullable<DrillRecord['backup']>) {
   const ageMs = findAgeMs(reached ?? { time: takenAt }, Date.parse(record.startedAt));
   const age = ageMs === null ? NOT_MEASURED : showDuration(ageMs);
-  const bound = { exact: '', before: 'at least, ', after: 'at most, ' }[reached?.bound ?? 'exact'];
+  const bound = AGE_BOUNDS[reached?.bound ?? 'exact'];
   const log = reached?.replayed
     ? `and ${counted(reached.replayed, 'log entry', 'log entries')}`
     : 'no log was replayed';
   return [
-    plainTile(`Age of the ${reached ? 'restored state' : 'snapshot'}`, age, null, `${bound}when the rehearsal began`),
+    plainTile(
+      `Age of the ${reached ? 'restored state' : 'snapshot'}`,
+      age,
+      null,
+      `${bound}its age when the rehearsal began`,
+    ),
     plainTile('Size of the snapshot', showSize(bytes), null, reached ? log : ''),
     checksTile(record),
   ];

@@ -70,7 +70,7 @@ export async function readRepositoryHistory(
   const engine =
     catalog.backups[0]?.record.product ?? all.findLast(({ content }) => content?.product)?.content?.product;
   const run = { label: DEFAULT_LABEL, repository: store.location, engine: engine ?? 'unknown' };
-  // A killed drill belongs with those that have ended, or it would stay due as a drill of its own.
+  // All drills are of this repository, however it was spelt. Otherwise, a killed one would stay due as a drill of its own.
   const usual = drills.find(({ content }) => content?.drill)?.content?.drill;
   const toRecord = (attempt: Attempt): DrillRecord => {
     const own = { ...run, command: again(attempt) };

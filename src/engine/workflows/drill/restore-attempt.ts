@@ -8,7 +8,7 @@ import { type AttemptRun, recordOfAttempt } from './rehearsal-record.ts';
 
 const NOT_KEPT = 'The repository keeps no command lines and no output of checks or servers.';
 
-/** @param run Its `label` and `nodes` are used for a drill that has not recorded its own, because it was killed. */
+/** @param run Its `nodes` are used for a drill that has not recorded its own, because it was killed. */
 export function recordOfDrillAttempt(attempt: Attempt, run: AttemptRun & { readonly nodes: number }): DrillRecord {
   const { backup: _backup, ...common } = recordOfAttempt(attempt, run);
   const { drill } = attempt.content ?? {};
@@ -31,7 +31,6 @@ export function recordOfDrillAttempt(attempt: Attempt, run: AttemptRun & { reado
     ...record,
     ...kept,
     ...(rpoMs !== undefined && { rpoMs }),
-    cluster: { id: drill.label ?? run.label, command: run.command },
     checks: (attempt.content?.checks ?? []).map(({ name, ok }) => ({
       name,
       ok,
@@ -60,8 +59,7 @@ function describeRestore({ content, mode }: Attempt, repository: string): DrillR
         ? null
         : { path: `${repository}/${snapshot.object}`, bytes: snapshot.bytes, sha256, takenAt: snapshot.takenAt },
     point,
-    reached:
-      reached === undefined ? null : { index: reached.index, time: reached.time, replayed: reached.replayed ?? 0 },
+    reached: reached === undefined ? null : { ...reached, replayed: reached.replayed ?? 0 },
     keys,
     cut: cut && { ...cut, detail: '' },
     cleanUp: { isDone: isClean, detail: '' },

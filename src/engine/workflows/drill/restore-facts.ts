@@ -14,20 +14,14 @@ const POINTS: Readonly<Record<DrillRestore['point'], string>> = {
 const MOST_NAMES = 4;
 
 export function listRestoreFacts(record: DrillRecord, restore: DrillRestore): KeyFact[] {
-  const { source, snapshot, point, reached, keys, cut, cleanUp } = restore;
+  const { source, snapshot, cut, cleanUp } = restore;
   const sentence = (detail: string): string => (detail === '' ? '' : asSentence(detail, restore.place.names));
   const allowed = cut?.allowed.length ? `The operator allowed ${showList(cut.allowed)}.` : '';
   return [
     snapshot === null
       ? { name: 'Backup', value: `${source}. No verified snapshot is on record.` }
       : { name: 'Backup', value: describeSnapshot(snapshot), sha256: snapshot.sha256 },
-    {
-      name: 'Restored',
-      value:
-        reached === null
-          ? `${POINTS[point]} was wanted. No restored state is on record.`
-          : `${POINTS[point]}: ${describeState({ ...reached, keys })}`,
-    },
+    { name: 'Restored', value: describePoint(record, restore) },
     { name: 'Where', value: asSentence(describePlace(restore.place)) },
     describeChecks(record),
     cut === null
@@ -43,6 +37,15 @@ export function listRestoreFacts(record: DrillRecord, restore: DrillRestore): Ke
       value: [cleanUp.isDone ? [] : 'Data of the backup may be left there.', sentence(cleanUp.detail)].flat().join(' '),
     },
   ];
+}
+
+/** A drill knows the state before it has restored it. */
+function describePoint({ checks }: DrillRecord, { point, reached, keys }: DrillRestore): string {
+  if (reached === null) return `${POINTS[point]} was wanted. No restored state is on record.`;
+  const state = describeState({ ...reached, keys });
+  return checks.some(({ name }) => name === FINISHED_CHECK)
+    ? `The drill ended early. ${POINTS[point]} was being tried: ${state}`
+    : `${POINTS[point]}: ${state}`;
 }
 
 export function describePlace({ kind, names }: DrillRestore['place']): string {

@@ -29,6 +29,8 @@ export interface FetchOptions extends ReplayTarget, Target, Pick<ReadOptions, 'k
 /** Local copies, which exist until this process ends. */
 export interface FetchedBackup {
   readonly snapshot: SnapshotSource;
+  /** The size and the digest of the snapshot's object. The digest is empty if its record was lost. */
+  readonly stored: { readonly bytes: number; readonly sha256: string };
   readonly shipped: LogSource;
   /** The last entry that can be restored, and until when it was the cluster's last one. */
   readonly complete: Point;
@@ -70,6 +72,7 @@ export function fetchBackup(
       return {
         choice,
         snapshot: result.snapshot,
+        stored: { bytes: backup.record.bytes, sha256: backup.record.sha256 },
         shipped: await fetchLog(store, backup, result.decrypt, directory, options, damage),
         complete: { index: backup.lastIndex, atMs: backup.lastMs },
         knownEnd: { index: end.index, atMs: end.atMs },

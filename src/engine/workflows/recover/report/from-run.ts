@@ -74,6 +74,7 @@ export async function incidentFromRun(given: ReportedRun): Promise<Incident> {
     fullStrengthMs: run.fullStrengthAt === null ? null : Date.parse(run.fullStrengthAt),
     endMs: findEndMs(run),
     loss: { verdict: run.loss.verdict, sentences: describeLoss(run) },
+    restored: run.state !== 'undone' && isDone(run, 'restore') ? run.restored : undefined,
     voters: hasCountedVoters(run) ? run.voters : null,
     hosts: run.hosts.map(({ host, member, endpoint, dataDir, version, found, action }) => ({
       host,
@@ -280,6 +281,7 @@ function whatIsProven(run: RunReport, files: PlanFiles | null): string {
   if (hasRehearsed) parts.push('Before the change, a real server started on a recovered copy of the data.');
   if (run.state === 'undone') return parts.join(' ') || 'Nothing about the running cluster.';
   if (files?.verification != null) parts.push(`The recovered member passed ${passed(files.verification.checks)}.`);
+  if (run.restored?.checks.length) parts.push(`The restored data passed ${passed(run.restored.checks)}.`);
   if (hasCountedVoters(run)) parts.push(`At the end, ${votersWords(run)}.`);
   return parts.join(' ') || 'Nothing about the running cluster.';
 }
@@ -294,7 +296,7 @@ function whatWasNotTested(run: RunReport, files: PlanFiles | null): string {
     if (!isDone(run, 'rehearse') || files?.rehearsal?.verdict === 'unverifiable')
       parts.push(`No rehearsal on a copy passed${why('rehearse')}.`);
     if (!isDone(run, 'verify')) parts.push(`The data of the running cluster was not verified${why('verify')}.`);
-    parts.push(...describeOpenChecks(files?.verification?.checks));
+    parts.push(...describeOpenChecks(files?.verification?.checks ?? run.restored?.checks));
   }
   if (run.situation !== 'restore') parts.push('No restore from a backup was tried.');
   parts.push('No member was crashed or restarted as a test. Application owners still have to check their own data.');

@@ -1,6 +1,7 @@
 import type { LaneState, ReportEvent, ReportHost } from '../../../model/drill-record.ts';
 import type { LossVerdict } from '../../../model/pick-report.ts';
 import type { ReportPage } from '../../../model/report-page.ts';
+import type { RunReport } from '../../../model/run-report.ts';
 import type { TranscriptLine } from '../../../operations/install/case/case-files.ts';
 import type { PlanFiles } from './read-case.ts';
 
@@ -28,6 +29,8 @@ export interface Incident {
 
   /** After an undo, the sentences say what became of the data, and the verdict no longer applies. */
   readonly loss: { readonly verdict: LossVerdict; readonly sentences: readonly string[] };
+  /** Set if a backup was restored, and that was not undone. */
+  readonly restored?: RunReport['restored'];
   /** Null if they were not counted. */
   readonly voters: { readonly healthy: number; readonly wanted: number } | null;
   readonly hosts: ReportHost[];

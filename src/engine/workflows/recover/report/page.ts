@@ -2,8 +2,9 @@ import path from 'node:path';
 import type { DrillStep } from '../../../model/drill-record.ts';
 import { showDuration, showTime } from '../../../model/measure-words.ts';
 import type { LossVerdict } from '../../../model/pick-report.ts';
-import type { ReportPage, ReportTile } from '../../../model/report-page.ts';
-import type { RunReport } from '../../../model/run-report.ts';
+import type { KeyFact, ReportPage, ReportTile } from '../../../model/report-page.ts';
+import type { RestoredBackup, RunReport } from '../../../model/run-report.ts';
+import { AGE_BOUNDS, describeSnapshot, describeState, findAgeMs } from '../../../report/backup-words.ts';
 import { renderHtml } from '../../../report/html.ts';
 import { listFacts, plainTile } from '../../../report/parts.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
@@ -25,11 +26,12 @@ const OUTAGE_BEGAN_EARLIER =
 
 /** @param tool The version that writes the report. */
 export function buildPage(incident: Incident, tool?: string): ReportPage {
-  const { summary, planFiles, events } = incident;
+  const { summary, planFiles, events, restored } = incident;
   return {
     kind: 'recovery',
     ...incident.heading,
     tiles: [...buildTimeTiles(incident), buildLossTile(incident), buildVotersTile(incident)],
+    ...(restored && { keyFacts: listBackupFacts(restored) }),
     statement: [summary.broke, summary.done, summary.proven, summary.notTested, summary.remains],
     measures: [
       { name: RTO_TITLE, value: describeTimes(incident) },
@@ -41,7 +43,8 @@ export function buildPage(incident: Incident, tool?: string): ReportPage {
     objectives: [],
     decision: planFiles === null ? [] : describeDecision(planFiles.plan),
     steps: listSteps(incident),
-    checks: planFiles === null ? [] : listResultChecks(planFiles, incident.state === 'undone'),
+    checks:
+      planFiles === null ? [...(restored?.checks ?? [])] : listResultChecks(planFiles, incident.state === 'undone'),
     followUps: listFollowUps(incident),
     trend: null,
     provenance: [
@@ -67,6 +70,19 @@ export async function writeRunReport(report: RunReport, tool?: string): Promise<
   const file = path.join(report.caseDir, RUN_PAGE);
   replaceDurably(REAL_FILES, file, renderHtml(await buildRunPage(report, tool)), 0o600);
   return file;
+}
+
+function listBackupFacts(restored: RestoredBackup): KeyFact[] {
+  return [
+    { name: 'Backup', value: describeSnapshot(restored), sha256: restored.sha256 },
+    { name: 'Restored', value: `The state of ${describeState({ ...restored, ...restored.asOf })}` },
+  ];
+}
+
+/** How old the restored state was when the recovery began, with the words that qualify it. Null if that is not known. */
+function findRestoredAge({ restored, beganMs }: Incident): { age: string; bound: string } | null {
+  const ageMs = restored === undefined ? null : findAgeMs(restored.asOf, beganMs);
+  return ageMs === null ? null : { age: showDuration(ageMs), bound: AGE_BOUNDS[restored?.asOf.bound ?? 'exact'] };
 }
 
 function showElapsed({ beganMs }: Incident, untilMs: number): string {
@@ -101,6 +117,14 @@ function buildLossTile(incident: Incident): ReportTile {
   if (state !== 'begun') return plainTile(RPO_TITLE, NOT_MEASURED, null);
   if (verdict === 'none' && !coversWholeIncident(incident))
     return plainTile(RPO_TITLE, verdict, null, 'of the writes that the hosts held');
+  const restored = verdict === 'none' ? null : findRestoredAge(incident);
+  if (restored !== null)
+    return plainTile(
+      RPO_TITLE,
+      restored.age,
+      verdict === 'certain' ? false : null,
+      `${restored.bound}the age of the restored state`,
+    );
   const isKnown = verdict === 'none' || verdict === 'certain';
   return plainTile(RPO_TITLE, verdict, isKnown ? verdict === 'none' : null, 'of acknowledged writes');
 }
@@ -130,7 +154,14 @@ function describeTimes(incident: Incident): string {
 function describeLoss(incident: Incident): string {
   const { state, loss } = incident;
   if (state === 'undone') return loss.sentences.join(' ');
-  return [lossVerdictWords(loss.verdict, coversWholeIncident(incident)), ...loss.sentences].join(' ');
+  const restored = findRestoredAge(incident);
+  const age =
+    restored === null
+      ? []
+      : [
+          `The restored state was ${restored.bound}${restored.age} old when the recovery began. Any outage before that is included, so the lost writes may cover less.`,
+        ];
+  return [lossVerdictWords(loss.verdict, coversWholeIncident(incident)), ...age, ...loss.sentences].join(' ');
 }
 
 /** Opens the paragraph about the loss. */

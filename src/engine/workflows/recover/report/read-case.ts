@@ -118,6 +118,23 @@ const runSchema = z.object({
   fork: z.string().optional(),
   clusterId: z.string().nullable(),
   source: z.string().nullable(),
+  restored: z
+    .object({
+      path: z.string(),
+      bytes: z.number(),
+      sha256: z.string(),
+      takenAt: z.string().nullable(),
+      asOf: z.object({
+        index: z.number().nullable(),
+        time: z.string().nullable(),
+        bound: z.enum(['exact', 'before', 'after']),
+        missing: z.object({ from: z.number(), to: z.number() }).nullable(),
+      }),
+      replayed: z.number(),
+      keys: z.number().nullable(),
+      checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable(), detail: z.string() })),
+    })
+    .exactOptional(),
   loss: z.object({ verdict: z.enum(['none', 'possible', 'certain']), lines: z.array(z.string()) }),
   risks: z.array(z.string()),
   hosts: z.array(

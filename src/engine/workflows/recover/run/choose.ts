@@ -269,6 +269,7 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
         ...decision,
         hosts,
         replay: decision.situation === 'restore' ? this.replays.get(decision.rival) : undefined,
+        backup: { snapshot: this.sources.snapshot, ...(this.sources.fetched && { fetched: this.sources.fetched }) },
       },
       pick: this.pickFor(decision),
     };

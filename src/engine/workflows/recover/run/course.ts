@@ -1,5 +1,6 @@
 import type { InstallerProcedure } from '../../../model/cluster-installer.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
+import type { RunBackup } from './options.ts';
 import type { Decision, HostDecision } from '../../../cluster/situation/decision.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -14,6 +15,8 @@ export interface Course extends Omit<Decision, 'hosts'> {
   readonly hosts: readonly HostCourse[];
   /** With `restore`, the log that is applied to the snapshot. A continued run has its result in the case. */
   readonly replay?: Replay | undefined;
+  /** What was given to `--snapshot`, or downloaded. */
+  readonly backup?: RunBackup;
   /** Set if an installer owns the cluster. The operator then carries the course out. */
   readonly procedure?: InstallerProcedure;
 }

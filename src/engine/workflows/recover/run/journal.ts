@@ -1,6 +1,7 @@
 import path from 'node:path';
 import type { Rebuild, RejoinStage } from '../../../cluster/situation/facts.ts';
 import type { HostNames } from '../../../sites/named-hosts.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import type { RestoreTarget, RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
 import { StepRecorder } from '../../../operations/steps/recorder.ts';
@@ -50,6 +51,8 @@ export type JournalEntry =
       readonly detail: string;
     }
   | { readonly event: 'rebuild'; readonly rebuild: Rebuild; readonly loss: RunReport['loss'] }
+  /** The checks of a restore. Those of a recovery are in the case beside its plan. */
+  | { readonly event: 'checked'; readonly step: 'rehearse' | 'verify'; readonly checks: readonly CheckLine[] }
   /** Where the earlier data of a host is, after it was copied or set aside. */
   | { readonly event: 'kept'; readonly host: string; readonly place: string }
   | ({ readonly event: 'change' } & HostChange)

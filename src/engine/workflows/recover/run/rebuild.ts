@@ -47,6 +47,7 @@ import { checkOthers } from './old-voters.ts';
 import { fenceMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { type Prepared, rehearseRecovery } from './rehearsal.ts';
+import { describeRestored, readStored } from './restored-backup.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
 import { makeClusterOfOne } from './sequence.ts';
 import type { Steps } from './steps.ts';
@@ -150,6 +151,7 @@ function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }:
         plan === null
           ? await verifyRestore(cluster, 'revision' in from ? from.revision : null)
           : (await verifyInCase(steps.runCase.directory, plan, cluster, asking)).checks;
+      if (plan === null) steps.journal.note({ event: 'checked', step: 'verify', checks });
       return summariseChecks(checks, source, steps);
     } catch (error) {
       throw plan === null && isDenied(error) ? withLoginHint(error, source.server) : error;
@@ -347,6 +349,7 @@ async function buildRestored(
   const changeId = steps.journal.nextChangeId();
   const restored = `restored-${changeId}`;
   const into = path.join(steps.runCase.directory, restored);
+  const reading = readStored(course, steps.options);
   await steps.take('rehearse', null, () => rehearseRestore(steps, course, source));
   let report!: RestoreReport;
   await steps.take('plan', null, async () => {
@@ -357,6 +360,7 @@ async function buildRestored(
     return `the snapshot is verified, and the data of ${source.name} is built from it${log}`;
   });
   const { snapshot, replay } = report;
+  const stored = await reading;
   const revision = report.bumpedRevision ?? (replay?.state ?? snapshot.state)?.revision ?? null;
   // The log may have added members that the snapshot does not know.
   const ids = new Set([...serversOf(snapshot), ...(replay?.entries ? serversOn(pick?.disks ?? []) : [])]);
@@ -367,11 +371,12 @@ async function buildRestored(
     memberId: report.member.id,
     former: { ids: [...ids], lastIndex: replay?.to ?? snapshot.index ?? 0 },
     isKubernetes: report.kubernetes !== undefined,
+    ...(stored && { backup: describeRestored(stored, report, course.replay) }),
     notes: [...describeRestore(report), ...describeRestoreEffects(source)],
   };
 }
 
-async function rehearseRestore({ options, runCase }: Steps, { replay }: Course, { server }: SurveyedHost) {
+async function rehearseRestore({ options, runCase, journal }: Steps, { replay }: Course, { server }: SurveyedHost) {
   const { rehearsal, snapshot: file = '', overrides, progress, keys } = options;
   if (rehearsal === undefined) return { skipped: 'it was turned off' };
   if (replay?.isAppliedOnHost === true) return { skipped: NO_PROGRAM_HERE };
@@ -383,12 +388,15 @@ async function rehearseRestore({ options, runCase }: Steps, { replay }: Course, 
   const whileServing = async (copy: RunningCopy) => void (missing = await checkAgainstCopy(server, options, copy));
   const { token = null } = await options.access.connection([server]);
   const own = { openReplay, newLogin, whileServing, token: () => token };
-  const { verdict, detail, restoreMs } = await rehearseSnapshot({ ...request, ...own }).catch((error: unknown) => {
-    const isFull = error instanceof RefusedError && error.rule === 'no-space';
-    throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
-  });
+  const { verdict, detail, restoreMs, checks } = await rehearseSnapshot({ ...request, ...own }).catch(
+    (error: unknown) => {
+      const isFull = error instanceof RefusedError && error.rule === 'no-space';
+      throw isFull ? new RefusedError('no-space', error.reason, hint) : error;
+    },
+  );
   if (verdict === 'fail') throw new CheckFailedError(`the rehearsal on this machine failed: ${detail}`, hint);
   refuseMisfit(missing, options);
+  journal.note({ event: 'checked', step: 'rehearse', checks });
   const found = missing === null ? detail : `${detail}; ${missing.reason}`;
   // If the server has served, the rehearsal has taken place, and the detail names any check that was left out.
   return restoreMs === null ? { skipped: found } : found;

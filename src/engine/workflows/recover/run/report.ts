@@ -1,10 +1,11 @@
 import path from 'node:path';
 import { type Health, worstLoss } from '../../../cluster/verdicts.ts';
 import { machineOf } from '../../../sites/containers/container-host.ts';
+import type { CheckLine } from '../../../model/check-line.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
 import { showList } from '../../../model/measure-words.ts';
-import type { HostRow, RunReport } from '../../../model/run-report.ts';
+import type { HostRow, RunReport, RunStep } from '../../../model/run-report.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { orElse } from '../../../system/or-else.ts';
@@ -13,7 +14,7 @@ import { writeRunReport } from '../report/page.ts';
 import { readRunRecord, RUN_FILE } from '../report/read-case.ts';
 import type { Course } from './course.ts';
 import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
-import { RunJournal } from './journal.ts';
+import { type JournalLine, RunJournal } from './journal.ts';
 import { describeMissingPods, listMissingPods, servesThroughMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { describeEarlierPods, describeReturningVoters } from './returning-voters.ts';
@@ -200,6 +201,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
   return {
     ...main,
     state,
+    ...describeRestored(journal),
     loss,
     givenUp,
     risks: state === 'undone' ? [] : [...new Set([...remainingRisks(journal, state, last), ...notChecked])],
@@ -216,6 +218,26 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     fullStrengthAt: journal.all('done').at(-1)?.at ?? null,
     voters: { healthy: countHealthy(health), wanted: last.voters.wanted },
   };
+}
+
+function describeRestored(journal: RunJournal): Pick<RunReport, 'restored'> {
+  const { lines } = journal;
+  const rebuilt = journal.all('rebuild', lines).at(-1);
+  if (rebuilt?.rebuild.backup === undefined) return {};
+  const at = lines.indexOf(rebuilt);
+  const checksIn = (part: JournalLine[], step: RunStep, prefix: string): CheckLine[] =>
+    (journal.all('checked', part).findLast((line) => line.step === step)?.checks ?? []).map(({ name, ok, detail }) => ({
+      name: `${prefix}: ${name}`,
+      ok,
+      detail,
+    }));
+  // The checks of an earlier attempt may have been about another backup.
+  const begun = lines.findLastIndex((line, n) => n < at && line.event === 'confirmed');
+  const checks = [
+    ...checksIn(lines.slice(at), 'verify', 'verify'),
+    ...checksIn(lines.slice(begun, at), 'rehearse', 'rehearsal'),
+  ];
+  return { restored: { ...rebuilt.rebuild.backup, checks } };
 }
 
 /** What the operator still has to know or do after the steps. */

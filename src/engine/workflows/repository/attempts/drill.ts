@@ -77,7 +77,7 @@ function describeDrill(record: DrillRecord): Omit<Evidence, 'detail'> {
         takenAt: snapshot.takenAt,
       },
     }),
-    ...(reached && { reached: { index: reached.index, time: reached.time, replayed: reached.replayed } }),
+    ...(reached && { reached }),
     phases: hideCommands(phases, 'name'),
     checks: hideCommands(record.checks, 'name').map(({ name, ok }) => ({ name, ok })),
     drill: toDrillEvidence(record),
