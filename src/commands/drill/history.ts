@@ -30,6 +30,7 @@ import {
   shellCommand,
 } from '../../engine/model/command.ts';
 import type { HistoryRequest } from '../../engine/workflows/drill/history-page.ts';
+import { warnOfUnfinishedDrills } from '../../engine/workflows/drill/staging/drill-journal.ts';
 import { parsePeriod } from '../../engine/workflows/drill/period.ts';
 
 /** The fields of a record that the list of runs includes. */
@@ -100,6 +101,7 @@ quarters without a drill. The period is a year, a quarter, a month, or a range s
     const directory = repo === undefined || !metadata.flags['history']?.setFromDefault ? flags.history : undefined;
     const sources = [directory ?? [], repo ?? []].flat();
     const { records, findings, outdated } = await readPastRuns(directory, repo);
+    if (directory !== undefined) findings.push(...warnOfUnfinishedDrills(directory));
     const wanted = records.filter((record) => flags.scenario === undefined || record.scenario === flags.scenario);
     for (const run of wanted.filter((run) => isAhead(run, now)))
       findings.push(

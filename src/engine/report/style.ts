@@ -93,7 +93,7 @@ figure{background:var(--paper);border:1px solid var(--rule);border-radius:10px;p
 .mark.fault,.s-down{fill:var(--bad)}.mark.command{fill:var(--paper);stroke:var(--ink);stroke-width:1.3}
 .n{font-size:11px;font-weight:650}.chart .n.fault{fill:var(--paper)}
 .outage{fill:var(--bad-wash);stroke:var(--bad)}.bracket{fill:var(--caution-wash);stroke:var(--caution)}
-.phase{fill:var(--hair)}.phase+.word,.bracket+.word{stroke:none}.failed{stroke:var(--bad);stroke-width:2}
+.phase{fill:var(--hair)}.phase+.word,.stage+.word,.bracket+.word{stroke:none}.failed{stroke:var(--bad);stroke-width:2}
 .stage{fill:var(--voter)}.s-leader{fill:var(--leader)}.s-voter,.area{fill:var(--voter)}.s-learner{fill:var(--learner)}
 .s-rebuilding{fill:var(--caution)}
 .legend{display:flex;flex-wrap:wrap;gap:4px 20px;margin-top:10px;font-size:.82rem;color:var(--soft)}

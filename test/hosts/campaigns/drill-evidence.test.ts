@@ -34,7 +34,7 @@ describe('the evidence of restores', function () {
   }
   const read = (file: string): string => fs.readFileSync(bed.laptopPath(file), 'utf8');
 
-  after(() => {
+  afterEach(() => {
     // For the picture in the guide, and for the fixture.
     const kept = process.env['RAFT_INSPECTOR_KEEP_EVIDENCE'];
     if (kept === undefined) return;
