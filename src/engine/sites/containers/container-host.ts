@@ -24,6 +24,7 @@ import { tether } from '../tether.ts';
 import type { Transport, TransportOptions } from '../transport.ts';
 import { tryConnection } from '../try-connection.ts';
 import { type Engine, findEngineOf } from './engine.ts';
+import { drillNetworkOf, type Entrance, entranceOf, entranceTo } from './entrance.ts';
 import { Helper, insideNetworkOf, volumeFlags } from './helper.ts';
 import { addressesOf, findNeighbours, hasProcess, type Inspected, isStopped, publishedAt } from './inspected.ts';
 import { localAddresses, reachPublished, resolveHere, THIS_MACHINE } from './this-machine.ts';
@@ -31,6 +32,7 @@ import { localAddresses, reachPublished, resolveHere, THIS_MACHINE } from './thi
 /** How the machine gets to an address that the container uses. */
 type Way =
   | { readonly kind: 'direct' | 'published'; readonly address: string }
+  | { readonly kind: 'relayed'; readonly address: string; readonly entrance: Entrance }
   | { readonly kind: 'stopped' }
   | { readonly kind: 'unpublished'; readonly container: Inspected };
 
@@ -51,7 +53,8 @@ export class ContainerHost implements Host, Container {
   private machineAddresses: readonly string[] = [];
   /** The ways that `reach` has found open. `forward` follows it at once, and need not ask the engine again. */
   private readonly opened = new Map<string, Way>();
-  private readonly image: string;
+  /** The image of its helpers. */
+  readonly image: string;
   /** Set if scripts on this machine run in the server's own container. */
   private readonly shell: ServerShell | null;
 
@@ -111,6 +114,7 @@ export class ContainerHost implements Host, Container {
   async forward(address: string): Promise<string> {
     const way = this.opened.get(address) ?? (await this.findWay(address));
     this.opened.delete(address);
+    if (way.kind === 'relayed') return way.entrance.forward(way.address);
     if ('address' in way) return this.machine.forward(way.address);
     if (way.kind === 'unpublished') throw this.unpublished(way.container, address);
     throw new HostError(this.name, 'dropped', `the container at ${address} has stopped`, 'Run the same command again');
@@ -138,6 +142,7 @@ export class ContainerHost implements Host, Container {
 
   private async tryWay(way: Way, address: string, timeoutMs: number, options: ReachOptions): Promise<Reach> {
     if (way.kind === 'stopped') return 'closed';
+    if (way.kind === 'relayed') return (await tryConnection(way.entrance, way.address, timeoutMs)) ?? 'silent';
     if (way.kind === 'published' && this.isLocal) return reachPublished(way.address, timeoutMs);
     if (way.kind !== 'unpublished') return this.machine.reach(way.address, timeoutMs, options);
     if (options.toForward === true) throw this.unpublished(way.container, address);
@@ -262,17 +267,31 @@ export class ContainerHost implements Host, Container {
   /** A private address may lead to something else, unless the machine is the gateway of the container's network. */
   private async findWayInto(container: Inspected, port: number, preferred: string | null): Promise<Way> {
     const networks = Object.values(container.NetworkSettings.Networks).filter(({ IPAddress }) => IPAddress !== '');
+    const engine = await this.engine();
+    const cut = this.isLocal ? drillNetworkOf(container) : null;
+    const relayed = (entrance: Entrance, host: string): Way => ({
+      kind: 'relayed',
+      address: joinAddress(host, port),
+      entrance,
+    });
+    // Docker shows a gateway there that the machine does not have, and ports that are no longer published.
+    if (cut !== null && engine.name === 'docker') return relayed(entranceTo(engine, cut.name, this.image), cut.address);
     const isBridged = ({ Gateway }: { Gateway: string }): boolean => this.machineAddresses.includes(Gateway);
     if (!networks.some(isBridged))
       this.machineAddresses = this.isLocal ? localAddresses() : (await readNetwork(this.machine, [])).own;
     const bridged = networks.filter(isBridged);
     const near = bridged.find(({ IPAddress }) => IPAddress === preferred) ?? bridged[0];
     if (near !== undefined) return { kind: 'direct', address: joinAddress(near.IPAddress, port) };
+    if (cut !== null) return relayed(entranceTo(engine, cut.name, this.image), cut.address);
     const published = publishedAt(container, port);
     if (published !== null) return { kind: 'published', address: joinAddress(published.host, published.port) };
     // An internal network has no gateway, but the machine is on it.
-    const [first] = this.isLocal ? [] : networks;
-    return first ? { kind: 'direct', address: joinAddress(first.IPAddress, port) } : { kind: 'unpublished', container };
+    const first = networks.find(({ IPAddress }) => IPAddress === preferred) ?? networks[0];
+    if (first === undefined) return { kind: 'unpublished', container };
+    if (!this.isLocal) return { kind: 'direct', address: joinAddress(first.IPAddress, port) };
+    return this.shell === null
+      ? relayed(entranceOf(engine, container, this.image), first.IPAddress)
+      : { kind: 'unpublished', container };
   }
 
   private unpublished({ Name }: Inspected, address: string): HostError {

@@ -36,6 +36,13 @@ export class Engine {
     return this.machine.run('exec "$@"', [this.program, ...words], { ...limits, mayLeaveProcesses: true, ...options });
   }
 
+  /** Returns the output. @throws {HostError} If the call fails. */
+  async demand(words: readonly string[]): Promise<string> {
+    const result = await this.call(words);
+    if (result.code !== 0) throw this.failure(result);
+    return result.stdout;
+  }
+
   /** @throws {HostError} If the engine does not answer. */
   inspectAll(): Promise<Inspected[]> {
     const list = async (): Promise<Inspected[]> => {

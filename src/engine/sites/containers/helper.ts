@@ -53,7 +53,7 @@ export class Helper {
   private constructor(
     private readonly engine: Engine,
     private readonly server: string,
-    private readonly name: string,
+    readonly name: string,
     private readonly child: ChildProcessWithoutNullStreams,
   ) {
     this.ended = new Promise<void>((resolve) => child.once('close', () => resolve())).then(
@@ -74,9 +74,23 @@ export class Helper {
     const name = lock?.name ?? `raft-inspector-${server.Name}-${randomBytes(3).toString('hex')}`;
     // On the server's network, it could be given the address of a server that is stopped.
     const flags = [`--name=${name}`, `--label=${HELPER_LABEL}=${lock?.holder ?? ''}`, '--network=none'];
-    const words = runWords([...flags, ...volumeFlags(engine, server)], image, LIFE);
+    return Helper.launch(engine, server.Name, name, runWords([...flags, ...volumeFlags(engine, server)], image, LIFE));
+  }
+
+  /**
+   * Starts one that has a network, and no volumes.
+   * @param network A value of `--network`.
+   * @throws {HostError} If it does not start.
+   */
+  static startOn(engine: Engine, network: string, image: string): Promise<Helper> {
+    const name = `raft-inspector-network-${randomBytes(4).toString('hex')}`;
+    const flags = [`--name=${name}`, `--label=${HELPER_LABEL}=`, `--network=${network}`];
+    return Helper.launch(engine, `the network ${network}`, name, runWords(flags, image, LIFE));
+  }
+
+  private static async launch(engine: Engine, server: string, name: string, words: string[]): Promise<Helper> {
     const child = spawn(engine.program, words, { detached: true });
-    const helper = new Helper(engine, server.Name, name, child);
+    const helper = new Helper(engine, server, name, child);
     let stderr = '';
     child.stderr.on('data', (chunk: Buffer) => (stderr = (stderr + chunk.toString()).slice(-4096)));
     for (const emitter of [child, child.stdin]) emitter.on('error', (error: Error) => (stderr ||= error.message));
@@ -86,7 +100,7 @@ export class Helper {
     }, START_MS);
     await Promise.race([new Promise((resolve) => child.stdout.once('data', resolve)), helper.ended]);
     clearTimeout(timer);
-    if (helper.hasEnded) throw helperFailure(server.Name, stderr, NAME_AN_IMAGE);
+    if (helper.hasEnded) throw helperFailure(server, stderr, NAME_AN_IMAGE);
     for (const handle of [child, ...(child.stdio as unknown as Socket[])]) handle.unref();
     return helper;
   }
@@ -97,6 +111,10 @@ export class Helper {
     if ('code' in end) return end;
     const reason = end.reached === 'script' ? 'the connection to it was lost' : end.words;
     throw helperFailure(this.server, reason, 'Run the same command again');
+  }
+
+  async spawn(command: readonly string[]): Promise<ChildProcessWithoutNullStreams> {
+    return tether(spawn(this.engine.program, ['exec', '--interactive', this.name, ...command], { detached: true }));
   }
 
   async remove(): Promise<void> {

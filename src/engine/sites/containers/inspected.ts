@@ -24,7 +24,10 @@ const NETWORK = z.object({
   GlobalIPv6Address: text,
   Gateway: text,
   Aliases: listOf(z.string()),
-  IPAMConfig: z.object({ IPv4Address: text }).nullish(),
+  IPAMConfig: z.object({ IPv4Address: text, IPv6Address: text, LinkLocalIPs: listOf(z.string()) }).nullish(),
+  Links: listOf(z.string()),
+  DriverOpts: recordOf(z.string()),
+  GwPriority: z.number().nullish(),
 });
 
 const INSPECTED = z.object({
