@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { type ProductName, useBed } from './bed/bed.ts';
+import { LAPTOP, type ProductName, useBed } from './bed/bed.ts';
 import { assertPassed, envelopeOf, LENIENT } from './drill-on-bed.ts';
 import { ownFlags } from './recover-product.ts';
 
@@ -41,6 +41,9 @@ for (const [product, write] of Object.entries(WRITES) as [keyof typeof WRITES, s
         bed().spawnOnLaptop(['sh', '-c', `exec timeout 600 ${decoy.start}`], plain);
         await bed().laptop(`for n in $(seq 60); do ${decoy.isUp} && break; sleep 1; done`, plain);
       }
+      // The advertised addresses lead nowhere from the laptop, as behind a bastion. Only ssh gets through.
+      const block = `to 10.77.0.0/24 dport ${bed().endpoint(1).split(':').at(-1)} prohibit`;
+      await bed().root(LAPTOP, `ip rule add ${block}`);
       const file = `scenario: follower-stop\n${LENIENT.replace('electionMs: 900000', 'failureRatePercent: 100')}checks: ${JSON.stringify([write, 'raft-inspector member list'])}\n`;
       fs.writeFileSync(bed().laptopPath('drill.yaml'), file, { mode: 0o644 });
       // Without certificates in the shell, those of a host are used.
@@ -56,6 +59,7 @@ for (const [product, write] of Object.entries(WRITES) as [keyof typeof WRITES, s
         JSON.stringify(own ?? answer),
       );
       assertPassed(answer);
+      await bed().root(LAPTOP, `ip rule del ${block}`);
       assert.equal((await bed().readAll(1))['smoke'], 'done');
       if (decoy !== undefined) assert.equal((await bed().laptop(decoy.isUntouched, plain)).code, 0);
       assert.equal((await bed().laptop('ls -d /tmp/raft-inspector-check-*')).stdout, '');

@@ -127,9 +127,10 @@ describe('live: members that encrypt their data', function () {
     const rehearse = (...words: string[]) => json<SnapshotRehearsal>('snapshot', 'rehearse', 'backup.snap', ...words);
     const locked = rehearse();
     assert.deepEqual([locked.exit.code, locked.data.server], [11, null]);
-    const { exit, data } = rehearse('--encryption-key-file', 'all.keys');
+    const own = ['--check', `${process.execPath} ${BIN} kv put smoke done`];
+    const { exit, data } = rehearse('--encryption-key-file', 'all.keys', ...own);
     const checks = data.checks.map(({ name, ok }) => `${name} ${ok}`);
-    assert.deepEqual([exit.code, checks], [0, ['state true', 'write true']], data.detail);
+    assert.deepEqual([exit.code, checks], [0, ['state true', 'write true', 'check true']], data.detail);
   });
 
   it('are recovered without any key, and serve every acknowledged write with it', async () => {

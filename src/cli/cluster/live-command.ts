@@ -3,6 +3,7 @@ import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
+import { keepToEndpoints } from '../../engine/live/point-client.ts';
 import { showWarning } from '../frame/output-options.ts';
 import { clientEnvironment, checkEndpoint, withPlainScheme } from './client-environment.ts';
 import {
@@ -210,7 +211,7 @@ async function resolveConnection(
   // If no member answers, the first request reports that.
   const kind = knownKind ?? (await detect()) ?? DEFAULT_KIND;
   if (flags.region !== undefined && (knownKind !== undefined || kind !== DEFAULT_KIND)) checkHasRegions(kind);
-  const connection = buildConnection(kind, endpoints, flags, env);
+  const connection = keepToEndpoints(buildConnection(kind, endpoints, flags, env), env);
   if (connection.tls === null || (flags.cacert ?? flags.cert) !== undefined) return [kind, connection];
   return [kind, { ...connection, endpoints: await withPlainScheme(kind, connection.endpoints) }];
 }

@@ -74,3 +74,19 @@ function bypassProxies(endpoints: readonly string[], env: NodeJS.ProcessEnv): Va
   const { no_proxy: lower, NO_PROXY: upper, no_grpc_proxy: grpc } = env;
   return { no_proxy: extend(lower || upper), NO_PROXY: extend(upper || lower), no_grpc_proxy: grpc && extend(grpc) };
 }
+
+/**
+ * Tells this tool, when a check calls it, that the addresses which the members advertise may lead to other machines. It
+ * lists the address that each of RAFT_INSPECTOR_ENDPOINTS stands for.
+ */
+export const STANDS_FOR = 'RAFT_INSPECTOR_STANDS_FOR';
+
+/** Keeps a connection to the endpoints of a check away from all other addresses. Any other connection is unchanged. */
+export function keepToEndpoints(connection: Connection, env: NodeJS.ProcessEnv): Connection {
+  const [local = [], real = []] = ['RAFT_INSPECTOR_ENDPOINTS', STANDS_FOR].map((name) => env[name]?.split(','));
+  const [first] = connection.endpoints;
+  if (!env[STANDS_FOR] || first === undefined || !local.includes(first)) return connection;
+  const dial = (_id: string | null, address: string): string =>
+    local.includes(address) ? address : (local[real.indexOf(address)] ?? first);
+  return { ...connection, onlyEndpoints: true, dial };
+}

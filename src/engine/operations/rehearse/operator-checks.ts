@@ -2,7 +2,13 @@
 // set up for production, so each variable that could lead a client there is replaced or removed.
 import os from 'node:os';
 import type { Connection } from '../../live/connection.ts';
-import { type ClientTarget, pointClientAt, readClientVariable, type VariableChanges } from '../../live/point-client.ts';
+import {
+  type ClientTarget,
+  pointClientAt,
+  readClientVariable,
+  STANDS_FOR,
+  type VariableChanges,
+} from '../../live/point-client.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { Product } from '../../products/product.ts';
@@ -61,21 +67,14 @@ class CheckSetting {
     const { product, variables, isOwnCluster } = this.target;
     const { client } = product;
     const connection = await this.complete(this.target.connection);
-    const { route, tls, serverName = null } = connection;
-    const isSecure = tls !== null || connection.endpoints.some((endpoint) => /^https:/i.test(endpoint));
-    // A product whose TLS is always mutual knows its servers by their identity, under any address.
-    const checksNames = isSecure && !client.needsMutualTls;
-    const lacksName = checksNames && serverName !== null && client.variables.serverName === undefined;
-    const isRelayed = route !== undefined || lacksName;
-    const pair = isRelayed && checksNames ? await makeLoopbackPair() : null;
-    const findLeader = client.variables.noRedirects === undefined ? null : () => this.findLeader(connection);
-    this.relay = isRelayed ? new CheckRelay({ connection, pair, findLeader }) : null;
+    const pair = await this.createRelay(connection);
+    const isRelayed = this.relay !== null;
     const endpoints = (await this.relay?.open()) ?? connection.endpoints;
     const reached: ClientTarget = {
       ...connection,
       endpoints,
       token: connection.currentToken?.() ?? connection.token ?? null,
-      serverName: pair === null ? serverName : null,
+      serverName: pair === null ? (connection.serverName ?? null) : null,
       files: this.writeCertificates(connection, pair),
     };
     return {
@@ -83,6 +82,7 @@ class CheckSetting {
       ...(pair !== null && this.files.trust(pair.certificate, this.env)),
       ...(isOwnCluster === true && this.files.wrap(client.wrapper, this.env)),
       RAFT_INSPECTOR_ENDPOINTS: endpoints.join(','),
+      [STANDS_FOR]: isRelayed || connection.onlyEndpoints === true ? connection.endpoints.join(',') : undefined,
       // The hosts of a profile take precedence over the endpoints.
       RAFT_INSPECTOR_PROFILE: '',
       RAFT_INSPECTOR_LAB: undefined,
@@ -93,6 +93,20 @@ class CheckSetting {
   close(): void {
     this.relay?.close();
     this.files.close();
+  }
+
+  /** Sets `relay` if the client cannot connect by itself. Returns the relay's own certificate, if it has one. */
+  private async createRelay(connection: Connection): Promise<LoopbackPair | null> {
+    const { needsMutualTls, variables } = this.target.product.client;
+    const isSecure = connection.tls !== null || connection.endpoints.some((endpoint) => /^https:/i.test(endpoint));
+    // A product whose TLS is always mutual knows its servers by their identity, under any address.
+    const checksNames = isSecure && !needsMutualTls;
+    const lacksName = checksNames && connection.serverName != null && variables.serverName === undefined;
+    if (connection.route === undefined && !lacksName) return null;
+    const pair = checksNames ? await makeLoopbackPair() : null;
+    const findLeader = variables.noRedirects === undefined ? null : () => this.findLeader(connection);
+    this.relay = new CheckRelay({ connection, pair, findLeader });
+    return pair;
   }
 
   /** Puts the leader first, and gives each endpoint a scheme if the client takes a URL. */

@@ -286,7 +286,8 @@ class SnapshotSubject implements Subject {
       checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => options)));
     const { checks: own = [] } = this.options;
     if (own.length > 0) {
-      const connection = { endpoints: server.endpoints, clusterId: null, tls: null, ...running.credentials };
+      const { endpoints } = server;
+      const connection = { endpoints, clusterId: null, tls: null, onlyEndpoints: true, ...running.credentials };
       await withOperatorChecks({ product, connection }, async (runCheck) => {
         for (const command of own) checks.push(await runCheck(command, options));
       });

@@ -9,6 +9,7 @@ import { numbersWrites } from './engines.ts';
 import { IN_DOUBT_CHECK } from '../../model/drill-names.ts';
 
 const AFTERWARDS_MS = 500;
+const LAG_ATTEMPTS = 10;
 const READ_MS = 60_000;
 const OWN_CHECK_MS = 60_000;
 const EQUAL_MS = 60_000;
@@ -58,10 +59,15 @@ async function runOwnChecks(stage: ClusterStage): Promise<void> {
 
 /** How many entries the slowest member is behind under load. Null if a member does not report it. */
 async function measureReplicaLag(stage: ClusterStage): Promise<number | null> {
-  const members = (await stage.statuses()).filter(({ id }) => stage.members.includes(id));
-  const committed = Math.max(...members.map(({ commitIndex }) => commitIndex ?? 0));
-  const lags = members.map(({ appliedIndex }) => (appliedIndex === null ? null : committed - appliedIndex));
-  return lags.includes(null) ? null : Math.max(...(lags as number[]));
+  for (let attempt = 1; ; attempt++) {
+    const members = (await stage.statuses()).filter(({ id }) => stage.members.includes(id));
+    const committed = Math.max(...members.map(({ commitIndex }) => commitIndex ?? 0));
+    const lags = members.flatMap(({ appliedIndex }) => (appliedIndex === null ? [] : [committed - appliedIndex]));
+    if (lags.length === members.length) return Math.max(...lags);
+    // One answer can be missed, or come from a member that has only just started.
+    if (lags.length === 0 || attempt === LAG_ATTEMPTS) return null;
+    await stage.pause(AFTERWARDS_MS);
+  }
 }
 
 async function checkEqual(stage: ClusterStage): Promise<void> {
