@@ -11,7 +11,6 @@ const MARKER = 'only-production-has-this';
 
 describe('the guards of drill run restore', function () {
   this.timeout(600_000);
-  this.bail(true);
   const theBed = useBed({ product: 'etcd', spares: 3 });
   let bed: Bed;
   let keys: Record<string, string>;
@@ -39,7 +38,7 @@ describe('the guards of drill run restore', function () {
   async function assertClean(): Promise<void> {
     for (const n of SPARES) {
       assert.deepEqual([await holdsCopy(n), await isCut(n)], [false, false], bed.name(n));
-      assert.equal(await bed.root(n, 'ls -A "$1"', bed.installer.dataDir), '', bed.name(n));
+      assert.equal(await bed.root(n, 'ls -A -I lost+found "$1"', bed.installer.dataDir), '', bed.name(n));
     }
     assert.equal(await bed.client(['sh', '-c', 'ls -d /tmp/raft-inspector-drill-* 2>/dev/null || :']), '');
   }
