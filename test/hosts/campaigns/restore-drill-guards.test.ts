@@ -53,8 +53,7 @@ describe('the guards of drill run restore', function () {
 
   async function killWhileChecking(): Promise<void> {
     const running = await startUntilChecking();
-    running.kill('SIGKILL');
-    await running.ended;
+    await running.kill('SIGKILL');
     for (const n of SPARES) assert.ok((await holdsCopy(n)) && (await isCut(n)), bed.name(n));
   }
 
@@ -94,8 +93,7 @@ describe('the guards of drill run restore', function () {
   it('fails with a wrong key, and says so in the history of the repository', async () => {
     const { data, said } = await type(drill(['--identity', 'other.txt', '--execute', '--confirm', confirm]), 3);
     assert.equal(data.verdict, 'fail', said);
-    const { stdout } = await bed.cli(['drill', 'history', '--repo', 'repo', '--json']);
-    assert.match(stdout, /wrong-key/);
+    assert.match(await bed.client(['sh', '-c', 'cat repo/history/drill/*.failed.json']), /wrong-key/);
     await assertClean();
   });
 
@@ -107,9 +105,8 @@ describe('the guards of drill run restore', function () {
 
   it('cleans up after Ctrl-C', async () => {
     const running = await startUntilChecking();
-    running.kill('SIGINT');
-    const { code, stderr } = await running.ended;
-    assert.equal(code, 7, stderr);
+    const { code, stderr } = await running.killGroup('SIGINT');
+    assert.equal(code, 5, stderr);
     await assertClean();
   });
 
