@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { openEtcdCluster } from '../../src/engine/products/etcd/live/etcd-cluster.ts';
 import type { DrillRecord } from '../../src/engine/model/drill-record.ts';
-import { BUILT_PROGRAM, ensureBuilt, type Envelope } from '../helpers/cli.ts';
+import { BUILT_PROGRAM, ensureBuilt, runJson, type Envelope } from '../helpers/cli.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
 import { etcdctl } from '../helpers/etcd-server.ts';
 import { EtcdTrio } from '../helpers/etcd-trio.ts';
@@ -41,7 +41,13 @@ describe("live: a drill on the operator's own etcd", function () {
     await cluster.close();
     const file =
       'scenario: leader-stop\nload: {warmupMs: 500, minRate: 1}\nobjectives: {rpoLost: 0, rpoDuplicated: 0}\n';
-    fs.writeFileSync(path.join(trio.root, 'drill.yaml'), file);
+    // The second names the cluster in flags, which etcdctl refuses beside its variables.
+    const client = path.join(etcdBinaries('3.5'), 'etcdctl');
+    const checks = [
+      `${client} endpoint health --cluster`,
+      `etcdctl --endpoints "$RAFT_INSPECTOR_ENDPOINTS" ${trio.words.slice(2).join(' ')} get a`,
+    ];
+    fs.writeFileSync(path.join(trio.root, 'drill.yaml'), `${file}checks: ${JSON.stringify(checks)}\n`);
   });
   beforeEach(() => asked.splice(0));
   after(async () => {
@@ -56,7 +62,9 @@ describe("live: a drill on the operator's own etcd", function () {
   function drill(confirm: string, ...more: string[]): { child: ChildProcess; ended: Promise<Envelope<DrillRecord>> } {
     const hooks = more.includes('--hook-stop') ? [] : ['--hook-stop', hook('stop'), '--hook-start', hook('start')];
     const words = ['drill', 'run', 'drill.yaml', ...trio.words, ...hooks, '--confirm', confirm, '--json', ...more];
-    const child = spawn(BUILT_PROGRAM[0], [...BUILT_PROGRAM.slice(1), ...words], { cwd: trio.root });
+    // Nothing listens there, so a check that inherited this address would fail.
+    const env = { ...process.env, ETCDCTL_ENDPOINTS: 'http://127.0.0.1:1' };
+    const child = spawn(BUILT_PROGRAM[0], [...BUILT_PROGRAM.slice(1), ...words], { cwd: trio.root, env });
     let text = '';
     child.stdout.on('data', (piece: Buffer) => (text += piece.toString()));
     child.stderr.resume();
@@ -80,6 +88,7 @@ describe("live: a drill on the operator's own etcd", function () {
     assert.deepEqual([data.engine, data.nodes, data.cluster?.id], ['etcd', 3, clusterId]);
     assert.deepEqual([data.rpo.lost, data.rpo.duplicated], [0, 0]);
     assert.ok(data.rpo.acknowledged > 0 && data.electionMs !== null && data.rtoMs !== null);
+    assert.equal(data.checks.filter(({ name, ok }) => name.startsWith('own check') && ok).length, 2);
     const [stopped = ''] = asked;
     assert.deepEqual(asked, [stopped, stopped.replace('stop', 'start')]);
     assert.equal(keysLeft(), '');
@@ -113,7 +122,13 @@ describe("live: a drill on the operator's own etcd", function () {
     await until('the leader to be stopped', () => asked.length === 1, 60_000);
     child.kill('SIGKILL');
     await ended;
+    const warnings = () =>
+      runJson(['drill', 'history'], { cwd: trio.root }).envelope.findings.filter(
+        ({ rule }) => rule === 'drill-unfinished',
+      );
+    assert.match(warnings()[0]?.message ?? '', /has not ended, and n\d may still be down/);
     const { exit, error } = await drill('00000000').ended;
+    assert.deepEqual(warnings(), []);
     assert.deepEqual([exit.code, error?.message.split(':')[0]], [4, 'confirm-mismatch']);
     assert.deepEqual(asked, [asked[0], asked[0]?.replace('stop', 'start')]);
     assert.equal(keysLeft(), '');
