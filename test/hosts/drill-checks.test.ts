@@ -44,7 +44,11 @@ for (const [product, write] of Object.entries(WRITES) as [keyof typeof WRITES, s
       // The advertised addresses lead nowhere from the laptop, as behind a bastion. Only ssh gets through.
       const block = `to 10.77.0.0/24 dport ${bed().endpoint(1).split(':').at(-1)} prohibit`;
       await bed().root(LAPTOP, `ip rule add ${block}`);
-      const file = `scenario: follower-stop\n${LENIENT.replace('electionMs: 900000', 'failureRatePercent: 100')}checks: ${JSON.stringify([write, 'raft-inspector member list'])}\n`;
+      const second =
+        product === 'native'
+          ? 'raft-inspector member list'
+          : `echo "$RAFT_INSPECTOR_ENDPOINTS" | grep -qF ${bed().endpoint(1)}`;
+      const file = `scenario: follower-stop\n${LENIENT.replace('electionMs: 900000', 'failureRatePercent: 100')}checks: ${JSON.stringify([write, second])}\n`;
       fs.writeFileSync(bed().laptopPath('drill.yaml'), file, { mode: 0o644 });
       // Without certificates in the shell, those of a host are used.
       const options = { env: SHELL, credentials: product !== 'etcd' && product !== 'native' };

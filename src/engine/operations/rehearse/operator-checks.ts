@@ -53,6 +53,14 @@ export function withOperatorChecks<T>(target: CheckTarget, work: (runCheck: RunC
   );
 }
 
+/** @param relayed The local ports that lead to the endpoints, if there are any. */
+function nameEndpoints({ endpoints, onlyEndpoints }: Connection, relayed: readonly string[] | null): VariableChanges {
+  return {
+    RAFT_INSPECTOR_ENDPOINTS: (relayed ?? endpoints).join(','),
+    [STANDS_FOR]: relayed !== null || onlyEndpoints === true ? endpoints.join(',') : undefined,
+  };
+}
+
 /** What one check needs to reach the target. */
 class CheckSetting {
   relay: CheckRelay | null = null;
@@ -81,8 +89,10 @@ class CheckSetting {
       ...pointClientAt(client.variables, { ...reached, followsRedirects: isRelayed }, this.env),
       ...(pair !== null && this.files.trust(pair.certificate, this.env)),
       ...(isOwnCluster === true && this.files.wrap(client.wrapper, this.env)),
-      RAFT_INSPECTOR_ENDPOINTS: endpoints.join(','),
-      [STANDS_FOR]: isRelayed || connection.onlyEndpoints === true ? connection.endpoints.join(',') : undefined,
+      // A check of the operator's own cluster may bring its own authority, which does not know the relay's certificate.
+      ...(isOwnCluster === true && pair !== null
+        ? nameEndpoints(connection, null)
+        : nameEndpoints(connection, isRelayed ? endpoints : null)),
       // The hosts of a profile take precedence over the endpoints.
       RAFT_INSPECTOR_PROFILE: '',
       RAFT_INSPECTOR_LAB: undefined,

@@ -176,8 +176,10 @@ describe("an operator's checks", function () {
 
     it("keep the shell's own certificate, and accept flags on the operator's own cluster only", async () => {
       Object.assign(process.env, { ETCDCTL_CERT: at('certificate'), ETCDCTL_KEY: at('key') });
-      const command = `test "$ETCDCTL_KEY" = ${at('key')} && etcdctl --endpoints="$RAFT_INSPECTOR_ENDPOINTS" get a`;
+      const command = `test "$ETCDCTL_KEY" = ${at('key')} && etcdctl --endpoints="$ETCDCTL_ENDPOINTS" get a`;
       await assertPasses('etcd', routed(), command, { isOwnCluster: true });
+      const asReleased = `test "$RAFT_INSPECTOR_ENDPOINTS" = ${routed().endpoints.join(',')}`;
+      await assertPasses('etcd', routed(), asReleased, { isOwnCluster: true });
       const elsewhere = `etcdctl --endpoints 127.0.0.1:${portOf(decoy)} put a b`;
       assert.match((await check('etcd', routed(), elsewhere)).detail, /shadowed by corresponding command-line flag/);
     });

@@ -9,7 +9,6 @@ import { describeStateAsOf, stateOfSnapshot } from '../../../model/state-as-of.t
 import { describeRange, findReach, planReplay, type Replay } from '../../../operations/replay/plan.ts';
 import { refuseRepositoryWithLog } from '../../../operations/replay/repository-as-source.ts';
 import { openSnapshotSource } from '../../../operations/replay/sources.ts';
-import type { WatchedFeed } from '../../repository/feed.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../../../cluster/pick/backups.ts';
 import { describeObstacle, findLogs } from '../reach.ts';
@@ -20,14 +19,11 @@ import type { HostsPick } from './ranking.ts';
 import { describeAmount } from '../../../cluster/situation/judge.ts';
 import { withNames } from '../../../sites/paths/remote-files.ts';
 import { isRewind } from './target.ts';
-import type { RunBackup as NamedBackup, RunOptions } from './options.ts';
+import type { RunBackup, RunOptions } from './options.ts';
 
 const DAMAGED = 'repository-damaged';
 
-export interface RunBackup extends NamedBackup {
-  /** Set if a shipper was feeding the repository before the hosts were surveyed. */
-  readonly feed?: WatchedFeed | undefined;
-}
+export type { RunBackup };
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
   if (options.drill !== undefined) return options.drill.backup;

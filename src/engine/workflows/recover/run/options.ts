@@ -9,12 +9,15 @@ import type { ServerHints } from '../../../sites/servers/find-server.ts';
 import type { Change } from '../../../operations/change/change.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
+import type { WatchedFeed } from '../../repository/feed.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 
 /** What `--snapshot` or `--repo` names. */
 export interface RunBackup {
   readonly snapshot: SnapshotFileReport | null;
   readonly fetched?: FetchedBackup;
+  /** Set if a shipper was feeding the repository before the hosts were surveyed. */
+  readonly feed?: WatchedFeed | undefined;
 }
 
 export interface RunOptions {
