@@ -1,5 +1,8 @@
 // What a repository keeps of a restore drill, and what doctor and drill history make of it.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import path from 'node:path';
 import { RefusedError } from '../../src/engine/errors.ts';
 import { type DrillRecord, drillRecordSchema } from '../../src/engine/model/drill-record.ts';
 import { summarizeHistory } from '../../src/engine/workflows/drill/history.ts';
@@ -13,7 +16,9 @@ import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { readDamage } from '../../src/engine/workflows/repository/damage.ts';
 import { readProtection } from '../../src/engine/workflows/repository/protection/status.ts';
 import { nameByTime, writeJson } from '../../src/engine/workflows/repository/record.ts';
+import { ensureBuilt, ROOT, runJson } from '../helpers/cli.ts';
 import { DIGEST, restoreRecord } from '../helpers/restore-record.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { MemoryStore } from './model/memory-store.ts';
 
 const DAY_MS = 86_400_000;
@@ -169,5 +174,25 @@ describe('restore drills in the history of a repository', () => {
       attempt.findings.map(({ rule }) => rule),
       ['not-recorded'],
     );
+  });
+});
+
+describe('the drills in fixtures/repository', () => {
+  let cwd: string;
+  before(() => {
+    ensureBuilt();
+    cwd = temporaryDirectory('raft-inspector-history-');
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/history-drills.tar.gz')], { cwd });
+  });
+  after(() => fs.rmSync(cwd, { recursive: true }));
+
+  it('are still read, and give their reports', () => {
+    const { runs } = runJson<{ runs: DrillRecord[] }>(['drill', 'history', '--repo', 'repo'], { cwd }).envelope.data;
+    const ended = runs.filter(({ verdict }) => verdict !== 'could-not-run');
+    const report = (id: string) => runJson<DrillRecord>(['drill', 'report', id, '--repo', 'repo'], { cwd });
+    const [key, check, passed] = ended.map(({ drillId }) => report(drillId).envelope.data);
+    assert.match(`${key?.problem} ${check?.problem}`, /wrong-key.*own check 1: etcdctl/);
+    assert.deepEqual([passed?.verdict, passed?.restore?.keys, passed?.restore?.reached?.replayed], ['pass', 301, 300]);
+    assert.equal(report('2027-01-02-00000000').code, 2);
   });
 });

@@ -40,7 +40,7 @@ function buildSections(page: HistoryPage): Section[] {
   const whole =
     'The runs of all clusters count together, and a quarter counts whole even if the period does not. Times are in UTC.';
   const rehearsal = 'A rehearsal restores the backup onto one isolated server. A verification only reads it.';
-  const trend = 'Each chart shows the time until the service was back. A dashed line is the limit of the last run.';
+  const trend = 'Each chart shows the time until the service was back. A limit that is near is drawn as a dashed line.';
   const digest = 'A backup is named by the beginning of its SHA-256. The report of each drill has the whole digest.';
   const warnings = page.warnings.map((warning) => [warning]);
   return withoutEmpty([
@@ -98,13 +98,13 @@ function drills(page: HistoryPage): Block {
   });
   const rows = page.drills.map(({ id, startedAt, scenario, where, sha256, operator, rto, rpo, verdict }) => [
     { text: showMinute(startedAt), note: id },
+    VERDICTS[verdict],
     { text: sha256 === null ? scenario : `${scenario} of ${sha256.slice(0, 12)}`, note: where },
     operator ?? NOT_MEASURED,
     measure(rto),
     measure(rpo),
-    VERDICTS[verdict],
   ]);
-  return table('drills', 'drills', ['began', 'drill', 'run by', 'RTO', 'RPO', ''], [3, 4], rows, MOST_ROWS);
+  return table('drills', 'drills', ['began', '', 'drill', 'run by', 'RTO', 'RPO'], [4, 5], rows, MOST_ROWS);
 }
 
 function failures(page: HistoryPage): Block {

@@ -1,8 +1,9 @@
 // The first screen of the history of a period: its verdict, its figures and its sentences.
 import type { HistoryFailure, HistoryPage, HistoryQuarter, Tally } from '../model/history-page.ts';
-import { counted, showDuration, showList } from '../model/measure-words.ts';
+import { counted, showList } from '../model/measure-words.ts';
 import type { KeyFact, ReportTile } from '../model/report-page.ts';
 import { plainTile } from './parts.ts';
+import { objectiveValue } from './words.ts';
 
 export interface ProofFigures {
   readonly tally: Tally;
@@ -48,7 +49,7 @@ export function summarizePeriod(
       passed('Restore drills passed', restoreDrills, 'of your own backup'),
       passed('Rehearsals passed', proofs.tally, `${proofs.scheduled} ran on a schedule`),
       plainTile(
-        'Runs that did not pass',
+        'Runs not passed',
         String(countRuns(failures)),
         isFailing ? false : null,
         failures.length === 0 ? '' : unrepaired,
@@ -99,7 +100,7 @@ function describeProofs({ tally, longestGapMs }: ProofFigures, restoreDrills: Ta
     total(tally) === 0
       ? 'No rehearsal is on record.'
       : `A real server has served the backup in ${tally.pass} of ${counted(total(tally), 'rehearsal')}.`;
-  const gap = `The longest time without a proven restore of the newest state was ${showDuration(longestGapMs)}.`;
+  const gap = `The longest time without a proven restore of the newest state was ${objectiveValue('rpoMs', longestGapMs)}.`;
   return { name: 'Proofs', value: tally.pass + restoreDrills.pass === 0 ? rehearsed : `${rehearsed} ${gap}` };
 }
 

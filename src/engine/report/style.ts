@@ -65,7 +65,7 @@ border-radius:0 6px 6px 0;font-weight:560}
 .limit b{font-weight:600;color:var(--tone)}
 .change{font-size:.82rem;color:var(--soft)}
 .dense{padding-top:28px;padding-bottom:18px}.dense .facts,.dense .tiles,.dense .failure{margin-top:16px}
-.dense .tile{padding-block:12px 10px}
+.dense h1{font-size:1.55rem}.dense .tile{padding-block:12px 10px}
 .key-facts{margin-top:14px;font-size:.92rem;line-height:1.4}
 .key-facts>div{display:grid;grid-template-columns:7.4rem minmax(0,1fr);gap:14px;padding:6px 0}
 .key-facts>div+div{border-top:1px solid var(--hair)}
@@ -102,12 +102,12 @@ figure{background:var(--paper);border:1px solid var(--rule);border-radius:10px;p
 .calendar rect+text{fill:var(--paper);font-size:12px;font-weight:700}.key.calendar{height:17px;vertical-align:-4px}
 .d-pass{fill:var(--good-wash);stroke:var(--good)}.calendar .d-pass+text{fill:var(--good);font-weight:400}
 .figures{display:grid;grid-template-columns:repeat(2,minmax(0,1fr));gap:16px}.figures h3{margin:0}
-.chart.trend{min-width:0;margin-top:8px}.line{fill:none;stroke:var(--leader);stroke-width:1.4;stroke-linejoin:round}
+.chart.calendar{min-width:0}.chart.trend{min-width:0;margin-top:8px}.line{fill:none;stroke:var(--leader);stroke-width:1.4;stroke-linejoin:round}
 .dot{fill:var(--leader)}.dot.fail{fill:var(--paper);stroke:var(--bad);stroke-width:2.4}
 .bound{stroke:var(--ink);stroke-dasharray:5 4}
 .history section{padding-top:30px}.history figure+.list{margin-top:14px}.history .how{max-width:none}
 .history td:first-child,.history td:first-child small,.history .num small{white-space:nowrap}.history .warnings-table td{white-space:normal}
-.drills-table td:nth-child(2),.failures-table td:nth-child(3){width:60%}.drills-table td:nth-child(3){min-width:7rem}
+.drills-table td:nth-child(3),.failures-table td:nth-child(3){width:60%}.drills-table td:nth-child(4){min-width:7rem}
 table{width:100%;border-collapse:collapse;font-size:.92rem;line-height:1.42}
 th{text-align:left;font-size:.86em;font-weight:500;color:var(--soft);border-bottom:1px solid var(--rule)}
 td,th{padding:6px 16px 6px 0;vertical-align:baseline}
@@ -133,7 +133,7 @@ pre span{display:block;padding-left:12ch;text-indent:-12ch}
 dl.pairs{columns:2;column-gap:34px;font-size:.88rem}
 dl.pairs>div{display:grid;grid-template-columns:9.4rem 1fr;gap:10px;padding:5px 0;border-top:1px solid var(--hair);
 break-inside:avoid}
-.pairs dt{color:var(--soft)}
+.dense~main dl.pairs{columns:1}.pairs dt{color:var(--soft)}
 .sign-off-table td{width:25%;height:46px;border-bottom:1px solid var(--ink)}
 @media screen and (max-width:980px){.links{display:none}}
 @media screen and (max-width:760px){

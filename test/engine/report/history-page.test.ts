@@ -65,6 +65,12 @@ describe('report: the history of a period', () => {
       assert.doesNotMatch(renderHistoryHtml(page), /NaN|undefined|null/);
     });
 
+  it('does not repeat what a check has printed', () => {
+    const checks = [{ name: 'own check: ./works.sh', ok: false, detail: 'exit 1: a stored value' }];
+    const failed = restoreRecord({ verdict: 'fail', checks, problem: `check failed: ${checks[0]!.detail}` });
+    assert.equal(pageOf([failed]).failures[0]?.reason, 'Your check failed: ./works.sh');
+  });
+
   it('keeps hostile text as text', () => {
     const texts = { scenario: HOSTILE, engine: HOSTILE, problem: HOSTILE, cluster: { id: HOSTILE, command: '' } };
     const provenance = [{ name: 'initiator', value: HOSTILE }];

@@ -19,7 +19,7 @@ import { limitWords, objectiveValue } from '../../report/words.ts';
 import { calculateMedian, countsForDueDate, formatDate, groupByDrill, isAhead } from './history.ts';
 import { drillName, findOperator, findRtoLimit } from './page.ts';
 import { DAY_MS, isWithin, splitPeriod } from './period.ts';
-import { describePlace } from './restore-facts.ts';
+import { describePlace, describeProblem } from './restore-facts.ts';
 
 export interface HistoryRequest {
   readonly period: Period;
@@ -165,7 +165,7 @@ function listFailures(same: readonly DrillRecord[], period: Period): HistoryFail
     if (verdict === 'pass' && countsForDueDate(run)) passedAt = startedAt;
     if (verdict === 'pass' || !isWithin(period, startOf(run))) continue;
     const joined = isRepeated ? failures.pop() : undefined;
-    const reason = problem ?? 'no reason was recorded';
+    const reason = describeProblem(run) ?? 'no reason was recorded';
     const count = (joined?.count ?? 0) + 1;
     failures.push({
       id,

@@ -15,7 +15,7 @@ import { counted, showDuration, showSize, showTime } from '../../model/measure-w
 import { AGE_BOUNDS, findAgeMs } from '../../report/backup-words.ts';
 import { listFacts, plainTile } from '../../report/parts.ts';
 import { DAY_MS, nameQuarter } from './period.ts';
-import { listRealChecks, listRestoreFacts } from './restore-facts.ts';
+import { describeProblem, listRealChecks, listRestoreFacts } from './restore-facts.ts';
 
 const VERDICTS = { pass: 'PASS', fail: 'FAIL', 'could-not-run': 'COULD NOT RUN' } as const;
 const TILE_TITLES: Partial<Record<DrillObjective['name'], string>> = {
@@ -50,7 +50,7 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
       'run by': findOperator(record),
       seed: record.seed || null,
     }),
-    failure: describeFailure(record),
+    failure: describeFailure(restore === undefined ? record : { ...record, problem: describeProblem(record) }),
     tiles: buildTiles(record, before),
     ...(restore !== undefined && { keyFacts: listRestoreFacts(record, restore), isFolded: true }),
     statement: record.statement,
@@ -67,7 +67,7 @@ export function pageOfDrill(record: DrillRecord, past: readonly DrillRecord[]): 
     trend: buildTrend([...earlier, record], record),
     provenance: record.provenance,
     artefacts: record.artefacts,
-    source: record.backup === undefined ? { name: 'Drill file', text: record.drillFile } : null,
+    source: isOfBackup ? null : { name: 'Drill file', text: record.drillFile },
     controls: record.controls,
   };
 }

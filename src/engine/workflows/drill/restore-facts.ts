@@ -1,7 +1,7 @@
 // The facts of a restore drill that an auditor asks for first. The report and the screen show the same ones.
 import { FINISHED_CHECK, nameOwnCheck } from '../../model/drill-names.ts';
 import type { DrillRecord, DrillRestore } from '../../model/drill-record.ts';
-import { asSentence, counted, showList } from '../../model/measure-words.ts';
+import { asSentence, counted } from '../../model/measure-words.ts';
 import type { KeyFact } from '../../model/report-page.ts';
 import { describeSnapshot, describeState } from '../../report/backup-words.ts';
 
@@ -10,13 +10,15 @@ const POINTS: Readonly<Record<DrillRestore['point'], string>> = {
   given: 'A point that the operator chose',
   drawn: 'A point drawn at random',
 };
+/** The name that a rehearsal gives to each check of the operator's. */
+const REHEARSED_CHECK = 'check';
 /** More names than these would push the rest off the first screen. The list of checks has them all. */
 const MOST_NAMES = 4;
 
 export function listRestoreFacts(record: DrillRecord, restore: DrillRestore): KeyFact[] {
   const { source, snapshot, cut, cleanUp } = restore;
   const sentence = (detail: string): string => (detail === '' ? '' : asSentence(detail, restore.place.names));
-  const allowed = cut?.allowed.length ? `The operator allowed ${showList(cut.allowed)}.` : '';
+  const allowed = cut?.allowed.length ? `Left open: ${cut.allowed.join('; ')}.` : '';
   return [
     snapshot === null
       ? { name: 'Backup', value: `${source}. No verified snapshot is on record.` }
@@ -58,6 +60,17 @@ export function describePlace({ kind, names }: DrillRestore['place']): string {
 /** The mark of an early end is no check of the copy. */
 export function listRealChecks({ checks }: Pick<DrillRecord, 'checks'>): DrillRecord['checks'] {
   return checks.filter(({ name }) => name !== FINISHED_CHECK);
+}
+
+/**
+ * Why a run did not pass, for the places that are read by others than its operator. What a check has printed can be a
+ * stored value, so it is left to the list of checks.
+ */
+export function describeProblem({ problem, checks }: Pick<DrillRecord, 'problem' | 'checks'>): string | null {
+  const failed = checks.find(({ ok }) => ok === false);
+  if (problem === null || failed === undefined || failed.detail === '') return problem;
+  const command = failed.name === REHEARSED_CHECK ? '--check' : nameOwnCheck(failed.name);
+  return command === null ? problem : `Your check failed: ${command}`;
 }
 
 function describeChecks(record: DrillRecord): KeyFact {
