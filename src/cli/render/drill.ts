@@ -3,7 +3,7 @@ import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { drillName, findOperator, isSameDrill } from '../../engine/workflows/drill/page.ts';
-import { keyFactWords, limitWords, objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
+import { keyFactWords, objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
 import { listRealChecks, listRestoreFacts } from '../../engine/workflows/drill/restore-facts.ts';
 import { obstacleLines } from './obstacles.ts';
 import { capitals, checks, grid, head, type Paragraph, paragraphs, table, unwrapped } from './screen.ts';
@@ -52,7 +52,7 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
   };
   const limit = (name: Measure): string | null => {
     const objective = objectiveOf(name);
-    return objective ? limitWords(objectiveValue(name, objective.limit), objective.isDefault) : null;
+    return objective ? `${objectiveValue(name, objective.limit)}${objective.isDefault ? '*' : ''}` : null;
   };
   const date = before?.startedAt.slice(0, 10) ?? '';
   const measured = MEASURES.filter((name) => objectiveOf(name) !== undefined || measuredValue(record, name) !== null);
@@ -68,6 +68,7 @@ export function* drillScreen(record: DrillRecord, past: readonly DrillRecord[], 
     },
     { header: '', cell: (name) => style.dim(measureNote(record, name)), drop: 1 },
   ]);
+  if (measured.some((name) => objectiveOf(name)?.isDefault)) yield style.dim("  * the tool's default limit");
   if ((record.backup ?? record.restore) === undefined) yield* bars(record, style);
   const hadNoWrites = record.timeline.counts === 'requests';
   const whole = record.checks.find(({ name, ok }) => name === STARTED_AGAIN && ok === true);
@@ -115,9 +116,9 @@ function measuredValue({ rpo, ...record }: DrillRecord, name: Measure): number |
 }
 
 function measureNote({ rpo, objectives, checks: made, writesBeforeOutage }: DrillRecord, name: Measure): string {
-  const before = writesBeforeOutage === undefined ? '' : ` (${writesBeforeOutage} before the outage)`;
-  if (name === 'rpoLost')
-    return `of ${rpo.acknowledged} acknowledged${before}${rpo.lost === 0 ? ', all read back' : ''}`;
+  if (name === 'rpoLost' && writesBeforeOutage !== undefined)
+    return `of ${rpo.acknowledged} acknowledged, ${writesBeforeOutage} before the outage`;
+  if (name === 'rpoLost') return `of ${rpo.acknowledged} acknowledged${rpo.lost === 0 ? ', all read back' : ''}`;
   if (name === 'rpoDuplicated') return made.find((check) => check.name === IN_DOUBT_CHECK)?.detail ?? '';
   const span = objectives.find((objective) => objective.name === name);
   return (name === 'rtoMs' || name === 'rpoMs') && span?.measured != null ? `${span.from} -> ${span.to}` : '';

@@ -75,7 +75,7 @@ export interface HistoryTrend {
 
 /** The content of the page that `drill history` writes. */
 export interface HistoryPage {
-  readonly verdict: { readonly text: 'COMPLETE' | 'INCOMPLETE' | 'FAILING' | 'GAPS'; readonly tone: Tone };
+  readonly verdict: { readonly text: 'COMPLETE' | 'ON TRACK' | 'INCOMPLETE' | 'FAILING' | 'GAPS'; readonly tone: Tone };
   readonly period: Period;
   readonly facts: { name: string; value: string }[];
   readonly tiles: ReportTile[];

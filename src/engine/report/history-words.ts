@@ -5,6 +5,8 @@ import type { KeyFact, ReportTile } from '../model/report-page.ts';
 import { plainTile } from './parts.ts';
 import { objectiveValue } from './words.ts';
 
+type Content = Pick<HistoryPage, 'period' | 'quarters' | 'failures' | 'warnings'>;
+
 export interface ProofFigures {
   readonly tally: Tally;
   readonly scheduled: number;
@@ -25,13 +27,15 @@ export function hasRestoreDrill({ restoreDrills }: HistoryQuarter): boolean {
 }
 
 export function summarizePeriod(
-  { quarters, failures }: Pick<HistoryPage, 'quarters' | 'failures'>,
+  content: Content,
   restoreDrills: Tally,
   proofs: ProofFigures,
+  now: Date,
 ): Pick<HistoryPage, 'verdict' | 'tiles' | 'keyFacts'> {
+  const { quarters, failures, warnings, period } = content;
   const open = failures.filter(({ passedAt }) => passedAt === null);
   const drilled = quarters.filter(hasDrill).length;
-  const hasGap = quarters.some((quarter) => quarter.hasEnded && !hasDrill(quarter));
+  const hasGap = quarters.some(isGap);
   const isFailing = open.some(({ verdict }) => verdict === 'fail');
   const restored = `${quarters.filter(hasRestoreDrill).length} with a restore drill`;
   const unrepaired = open.length === 0 ? 'each followed by a pass' : `${countRuns(open)} without a later pass`;
@@ -43,7 +47,7 @@ export function summarizePeriod(
       total(tally) === 0 ? '' : note,
     );
   return {
-    verdict: judge(hasGap, isFailing, open.length === 0 && quarters.every(hasRestoreDrill)),
+    verdict: judge(content, period.toMs > now.getTime()),
     tiles: [
       plainTile('Quarters with a drill', `${drilled} of ${quarters.length}`, hasGap ? false : null, restored),
       passed('Restore drills passed', restoreDrills, 'of your own backup'),
@@ -60,14 +64,31 @@ export function summarizePeriod(
       describeQuarters('Restore drills', 'a restore drill', quarters, hasRestoreDrill, 'caution'),
       describeProofs(proofs, restoreDrills),
       describeFailures(failures, open),
+      ...(warnings.length === 0
+        ? []
+        : [
+            {
+              name: 'Records',
+              verdict: { text: counted(warnings.length, 'warning'), tone: 'caution' as const },
+              value: 'See below.',
+            },
+          ]),
     ],
   };
 }
 
-function judge(hasGap: boolean, isFailing: boolean, isComplete: boolean): HistoryPage['verdict'] {
-  if (isFailing) return { text: 'FAILING', tone: 'bad' };
-  if (hasGap) return { text: 'GAPS', tone: 'bad' };
-  return isComplete ? { text: 'COMPLETE', tone: 'good' } : { text: 'INCOMPLETE', tone: 'caution' };
+/** @param isRunning Whether the period has not ended, and so cannot be complete. */
+function judge({ quarters, failures, warnings }: Content, isRunning: boolean): HistoryPage['verdict'] {
+  const open = failures.filter(({ passedAt }) => passedAt === null);
+  if (open.some(({ verdict }) => verdict === 'fail')) return { text: 'FAILING', tone: 'bad' };
+  if (quarters.some(isGap)) return { text: 'GAPS', tone: 'bad' };
+  if (open.length + warnings.length > 0 || !quarters.every(hasRestoreDrill))
+    return { text: 'INCOMPLETE', tone: 'caution' };
+  return { text: isRunning ? 'ON TRACK' : 'COMPLETE', tone: 'good' };
+}
+
+function isGap(quarter: HistoryQuarter): boolean {
+  return quarter.hasEnded && !hasDrill(quarter);
 }
 
 function countRuns(failures: readonly HistoryFailure[]): number {
@@ -83,7 +104,11 @@ function describeQuarters(
 ): KeyFact {
   const without = quarters.filter((quarter) => !isDrilled(quarter));
   if (without.length === 0)
-    return { name, verdict: { text: 'No gap', tone: 'good' }, value: `Every quarter has ${drill} that passed.` };
+    return {
+      name,
+      verdict: { text: 'No gap', tone: 'good' },
+      value: `Every quarter that has begun has ${drill} that passed.`,
+    };
   const ended = without.filter(({ hasEnded }) => hasEnded).map((quarter) => quarter.name);
   const present = without.find(({ hasEnded }) => !hasEnded);
   const sentences = [

@@ -54,6 +54,7 @@ describe('report: the history of a period', () => {
     ['only a rehearsal', [scheduledProof('2026-11-01T00:00:00.000Z', 1)], '2026-Q4', 'GAPS'],
     ['a quarter that has not ended', [], '2027', 'INCOMPLETE'],
     ['a drill that is dated in the future', [restoreOn('2027-03-30')], '2027', 'INCOMPLETE'],
+    ['a year that has not ended', [restoreOn('2027-01-05')], '2027', 'ON TRACK'],
     ['only a killed drill', [restoreOn('2026-11-01', 'could-not-run')], '2026-Q4', 'GAPS'],
     ['a failure after a pass', [restoreOn('2026-11-01'), restoreOn('2026-11-02', 'fail')], '2026-Q4', 'FAILING'],
     ['a pass after a failure', [restoreOn('2026-11-01', 'fail'), restoreOn('2026-11-02')], '2026-Q4', 'COMPLETE'],
@@ -64,6 +65,10 @@ describe('report: the history of a period', () => {
       assert.equal(page.verdict.text, verdict);
       assert.doesNotMatch(renderHistoryHtml(page), /NaN|undefined|null/);
     });
+
+  it('is not complete while a record cannot be read', () => {
+    assert.equal(pageOf([restoreOn('2026-12-31')], '2026-Q4', ['a.json is not JSON']).verdict.text, 'INCOMPLETE');
+  });
 
   it('does not repeat what a check has printed', () => {
     const checks = [{ name: 'own check: ./works.sh', ok: false, detail: 'exit 1: a stored value' }];

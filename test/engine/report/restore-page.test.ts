@@ -27,8 +27,8 @@ describe('report: a restore drill', () => {
       const rest = ['1312 log entries', '20480 keys', 'spare-1, spare-2, spare-3', 'ana', './application-works.sh'];
       for (const fact of [...backup, ...rest, '66', '30 min', '1.4', 'Proven', 'Done'])
         assert.ok(text.includes(fact), fact);
-      assert.match(text, /default limit 5 min|5 min \(default\)/);
-      assert.doesNotMatch(text, /default limit 30 min|30 min \(default\)/);
+      assert.match(text, /default limit 5 min|5 min \(default\)|5 min\* .*the tool's default/);
+      assert.doesNotMatch(text, /default limit 30 min|30 min \(default\)|30 min\*/);
     });
 
     it(`${form} claims nothing that a failed drill did not find out`, () => {

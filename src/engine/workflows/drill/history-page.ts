@@ -38,6 +38,7 @@ export function pageOfHistory(records: readonly DrillRecord[], request: HistoryR
   const rehearsals = runs.filter(isRehearsal);
   const content = {
     period,
+    warnings,
     quarters: splitPeriod(period, 'quarter', now).map((quarter) => countQuarter(select(past, quarter), quarter, now)),
     drills: runs.filter(isDrill).map(describeDrill),
     failures: groupByDrill(past)
@@ -55,14 +56,13 @@ export function pageOfHistory(records: readonly DrillRecord[], request: HistoryR
   };
   return {
     ...content,
-    ...summarizePeriod(content, countVerdicts(runs.filter((run) => run.scenario === RESTORE_DRILL)), proofs),
+    ...summarizePeriod(content, countVerdicts(runs.filter((run) => run.scenario === RESTORE_DRILL)), proofs, now),
     facts: listFacts({
       period: `${formatDate(period.fromMs)} to ${formatDate(period.toMs - 1)}`,
       'made at': `${showTime(now.getTime()).slice(0, 16)} UTC`,
       'read from': sources.join(' and '),
       tool: `raft-inspector ${tool}`,
     }),
-    warnings,
   };
 }
 
