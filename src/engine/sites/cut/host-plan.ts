@@ -56,6 +56,10 @@ function findMemberAddresses(survey: CutSurvey, all: readonly CutSurvey[]): stri
   return distinct([...named, ...(lasting.length + named.length > 0 ? lasting : unshared)]);
 }
 
+function passInwards(localPort: number): Passage {
+  return { protocol: 'tcp', localPort, opener: 'peer' };
+}
+
 function passOutwards(peer: string | null, port: number | null): Passage[] {
   const target = { ...(peer !== null && { peer }), ...(port !== null && { peerPort: port }) };
   return [
@@ -129,7 +133,7 @@ export function planHostCuts(
   // A member with several addresses may connect from any of them.
   const sources = all.flatMap((survey) => findUnshared(survey, all)).filter((address) => !members.includes(address));
   return all.map((survey) => {
-    const { host, login } = survey;
+    const { host, login, clientPort } = survey;
     // Where sshd forbids forwarding, the tool connects directly, and thus not from the address of a jump host.
     const operator = login !== null && ofThisMachine.includes(login.from) ? [] : [...ofThisMachine];
     if (login !== null && !isLocal(login.from)) operator.push(login.from);
@@ -137,12 +141,8 @@ export function planHostCuts(
     const passages: Passage[] = [
       ...members.map((peer) => ({ peer })),
       ...sources.map((peer) => ({ peer, protocol: 'tcp', opener: 'peer' }) as const),
-      ...distinct([22, login?.port ?? 22]).map(
-        (localPort) => ({ protocol: 'tcp', localPort, opener: 'peer' }) as const,
-      ),
-      ...operator.flatMap((peer) =>
-        survey.clientPorts.map((localPort) => ({ peer, protocol: 'tcp', localPort, opener: 'peer' }) as const),
-      ),
+      ...distinct([22, login?.port ?? 22]).map(passInwards),
+      ...(clientPort === null ? [] : operator.map((peer) => ({ peer, ...passInwards(clientPort) }))),
       ...request.allowed.flatMap((each) =>
         (survey.allowed[each.host] ?? []).flatMap((peer) => passOutwards(peer, each.port)),
       ),

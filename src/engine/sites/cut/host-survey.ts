@@ -5,6 +5,7 @@ import { addressOf, splitAddress } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { readNetwork } from '../addresses.ts';
 import type { HostServer } from '../servers/find-server.ts';
+import { installedServer } from '../servers/installed-server.ts';
 import { runTask } from '../task.ts';
 import type { CutRequest } from './cut.ts';
 import type { FirewallProgram } from './firewall.ts';
@@ -25,7 +26,7 @@ export interface CutSurvey {
   /** The IP addresses behind the peer and the client addresses in the server's settings. */
   readonly peerAddresses: readonly string[];
   readonly clientAddresses: readonly string[];
-  readonly clientPorts: readonly number[];
+  readonly clientPort: number | null;
   readonly resolvers: readonly string[];
   readonly networkMounts: readonly string[];
   /** The IP addresses or the network that each allowed host stands for there. */
@@ -53,9 +54,12 @@ function parseLogin(connection: string): CutSurvey['login'] {
 }
 
 export async function surveyForCut(server: HostServer, request: CutRequest): Promise<CutSurvey> {
-  const { host, facts } = server;
+  const { host, product, settings } = server;
+  const identity = await (await product.loadJoinRules()).identity(installedServer(server));
+  const listener = product.client.readListener(settings);
   const split = (addresses: readonly string[]) => addresses.map((each) => splitAddress(addressOf(each)));
-  const [peers, clients] = [split(facts.peerAddresses), split(facts.clientAddresses)];
+  const peers = split(identity.address?.split(',') ?? []);
+  const clients = split(listener?.advertised == null ? [] : [listener.advertised]);
   const names = [...peers, ...clients, ...request.allowed].map((each) => each.host);
   const task = 'look at the network';
   const [output, connection, { own, resolved }] = await Promise.all([
@@ -86,7 +90,7 @@ export async function surveyForCut(server: HostServer, request: CutRequest): Pro
     added: values('added').flatMap(spellAddress),
     peerAddresses: peers.flatMap((each) => resolve(each.host)),
     clientAddresses: clients.flatMap((each) => resolve(each.host)),
-    clientPorts: clients.map(({ port }) => port).filter((port) => port > 0 && port < 65_536),
+    clientPort: listener?.port ?? null,
     resolvers: values('resolver').flatMap(spellAddress),
     networkMounts: values('mount'),
     allowed: Object.fromEntries(request.allowed.map((each) => [each.host, resolveAllowed(each.host)])),

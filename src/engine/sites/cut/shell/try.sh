@@ -16,7 +16,8 @@ rm -f -- "$cut"/trial.*
 printf '%s\n' "$3" >"$cut/trial.$4" || exit
 detach=
 ! has setsid || detach=setsid
-$detach nohup /bin/sh -c "$6" sh "$cut" "$4" "$5" </dev/null >/dev/null 2>&1 &
+# Not every BusyBox has nohup.
+(trap "" HUP && exec $detach /bin/sh -c "$6" sh "$cut" "$4" "$5") </dev/null >/dev/null 2>&1 &
 load_rules "$cut/trial.$4" && exit
 take_back "$4"
 exit 1
