@@ -31,8 +31,16 @@ export async function callCut(
   return JSON.parse(outputOf('the cut', await bed.script('test/hosts/cut-script.ts', args))) as CutResults;
 }
 
-/** Counts the IP packets that machine `n` gets from these addresses, from now on. Returns how to read the counter. */
-export async function countPackets(bed: Bed, n: number, from: readonly string[]): Promise<() => Promise<number>> {
+/**
+ * Counts the IP packets that machine `n` gets from these addresses, from now on. Returns how to read the counter.
+ * @param to Only packets to this IPv4 address count.
+ */
+export async function countPackets(
+  bed: Bed,
+  n: number,
+  from: readonly string[],
+  to?: string,
+): Promise<() => Promise<number>> {
   const rules = from.map((address) => `${address.includes(':') ? 'ip6' : 'ip'} saddr ${address} counter name seen`);
   const table = `table inet watch
     delete table inet watch
@@ -41,6 +49,7 @@ export async function countPackets(bed: Bed, n: number, from: readonly string[])
       chain arriving {
         type filter hook prerouting priority -400
         icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+        ${to === undefined ? '' : `ip daddr != ${to} accept`}
         ${rules.join('\n')}
       }
     }`;

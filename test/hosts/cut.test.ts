@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import type { Context } from 'mocha';
+import { readPage } from '../helpers/manual.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
-import { type Bed, LAPTOP, useBed } from './bed/bed.ts';
+import { type Bed, LAPTOP, useBed, waitFor } from './bed/bed.ts';
 import { callCut, connects, countPackets, firewallMissing, RECORD } from './cut-helpers.ts';
+import { KUBEADM_BED } from './kubeadm-helpers.ts';
 
 /** Hosts 1 and 2 are cut off. Host 3 stands for production. */
 const COPY = [1, 2];
@@ -63,7 +65,7 @@ for (const program of ['nft', 'iptables-nft', 'iptables-legacy']) {
       assert.deepEqual([forecast.gap, forecast.warnings, probe.isProven], [null, [], true], probe.detail);
       assert.match(forecast.means, program === 'nft' ? /^nftables/ : /^iptables/);
       assert.ok(read.every(({ record, stands }) => record === RECORD && stands));
-      console.log(`      ${JSON.stringify(ms)}`);
+      console.log(`      impose took ${ms['impose']} ms, and probe ${ms['probe']} ms`);
 
       const counted = await countPackets(bed(), 3, [bed().address(1), six(1)]);
       early.child.stdin.end('\n');
@@ -136,5 +138,131 @@ for (const program of ['nft', 'iptables-nft', 'iptables-legacy']) {
       await assertLifted(bed());
       assert.equal(await bed().root(1, 'systemctl show -p MainPID etcd'), pid);
     });
+
+    it('can be removed by hand, as the manual says', async () => {
+      await callCut(bed(), COPY, ['impose']);
+      const section = readPage('docs/reference/hosts.md').split('### Removing the cut by hand')[1]!;
+      const [common, ofNft, ofIptables] = Array.from(section.matchAll(/```sh\n([^]*?)```/g), ([, block]) => block!);
+      for (const n of COPY) await bed().root(n, `${common}${program === 'nft' ? ofNft : ofIptables}`);
+      assert.ok((await callCut(bed(), COPY, ['read'])).read.every(({ hasRemains }) => !hasRemains));
+      for (const n of COPY) assert.ok(await connects(bed(), n, bed().address(3), 22));
+      await bed().restart(1);
+      await bed().waitHealthy();
+    });
   });
 }
+
+describe('the cut on hosts that are set up in other ways', () => {
+  before(function (this: Context) {
+    skipWithout(this, firewallMissing());
+  });
+  const bed = useBed({ product: 'etcd', hosts: 2, spares: 1 });
+  const configureSsh = (text: string) => bed().laptop(`printf '${text}Host *\\n User ops\\n' >.ssh/config`);
+  const hasRules = async (n: number): Promise<boolean> => (await bed().root(n, 'nft list ruleset')).includes('_cut');
+  afterEach(() => configureSsh(''));
+
+  it('opens no way to an address that the members share, or to a virtual one that moves to production', async () => {
+    const add = (n: number, address: string) => bed().root(n, `ip address add ${address}/24 dev eth0`);
+    const remove = (n: number, address: string) => bed().root(n, `ip address delete ${address}/24 dev eth0`);
+    const [shared, virtual] = ['10.77.0.60', '10.77.0.61'];
+    await Promise.all([add(1, shared), add(2, shared), add(2, virtual)]);
+    await callCut(bed(), COPY, ['impose']);
+    await Promise.all([remove(1, shared), remove(2, shared), remove(2, virtual), add(3, shared), add(3, virtual)]);
+    for (const address of [shared, virtual]) assert.ok(!(await connects(bed(), 1, address, 22)), address);
+    await assertLifted(bed());
+    for (const address of [shared, virtual]) assert.ok(await connects(bed(), 1, address, 22), address);
+  });
+
+  it('works through a jump host and on another port, and names the DNS servers', async () => {
+    await bed().root(1, 'printf "Port 22\\nPort 2222\\n" >>/etc/ssh/sshd_config; systemctl reload ssh');
+    await bed().root(1, `echo nameserver ${bed().address(3)} >/etc/resolv.conf`);
+    await waitFor('the port', () => connects(bed(), 3, bed().address(1), 2222));
+    await configureSsh('Host etcd-1\\n Port 2222\\n HostKeyAlias etcd-1\\n ProxyJump etcd-3\\n');
+    const { probe, error } = await callCut(bed(), COPY, ['impose', 'probe']);
+    assert.deepEqual([error, probe.isProven], [undefined, true]);
+    assert.ok(probe.exceptions.includes(`the DNS servers of the hosts (${bed().address(3)})`));
+    assert.ok(await connects(bed(), LAPTOP, bed().address(1), 2379), 'the tool can connect directly');
+    assert.ok(!(await connects(bed(), 1, bed().address(3), 22)));
+    const counted = await countPackets(bed(), 3, [bed().address(1)]);
+    await bed().root(1, SEND_UDP, bed().address(3), '53');
+    assert.equal(await counted(), 1);
+    await assertLifted(bed());
+  });
+
+  it('takes itself back if sudo needs another machine, unless that is allowed', async () => {
+    // A stand-in for a sudo that asks a directory service.
+    const sudo = `#!/bin/bash\n(exec 3<>/dev/tcp/${bed().address(3)}/22) || exit\nexec /usr/bin/sudo "$@"`;
+    await bed().root(1, 'printf "%s\\n" "$1" >/usr/local/bin/sudo; chmod 755 /usr/local/bin/sudo', sudo);
+    const { error } = await callCut(bed(), COPY, ['impose']);
+    assert.match(error ?? '', /a new login to etcd-1 failed under the cut.*--allow-address/s);
+    await waitFor('the rules to go', async () => !(await hasRules(1)), 45_000);
+    assert.deepEqual(await readStands(bed()), [false, true]);
+    const { probe } = await callCut(bed(), COPY, ['impose', 'probe'], [{ host: bed().address(3), port: 22 }]);
+    assert.ok(probe.isProven);
+    await assertLifted(bed());
+    await bed().root(1, 'rm /usr/local/bin/sudo');
+  });
+
+  it('takes itself back if the tool is killed before its new login', async () => {
+    const stall = '#!/bin/sh\n[ ! -e /run/raft-inspector-cut ] || sleep 60\nexec /usr/bin/sudo "$@"';
+    await bed().root(1, 'printf "%s\\n" "$1" >/usr/local/bin/sudo; chmod 755 /usr/local/bin/sudo', stall);
+    const running = bed().spawnScript('test/hosts/cut-script.ts', [bed().name(1), '[]', 'impose']);
+    await waitFor('the rules', () => hasRules(1));
+    await running.killGroup();
+    await bed().dropSsh(1);
+    await waitFor('the rules to go', async () => !(await hasRules(1)), 45_000);
+    await bed().root(1, 'rm /usr/local/bin/sudo');
+    await assertLifted(bed());
+  });
+
+  it('refuses a name without an address, and proves nothing if everything is allowed', async () => {
+    const { error, forecast } = await callCut(bed(), COPY, ['forecast', 'impose'], [{ host: 'nobody', port: null }]);
+    assert.equal(forecast.obstacles.length, 2);
+    assert.match(error ?? '', /finds no address for --allow-address nobody/);
+    const everything = ['0.0.0.0/0', '::/0'].map((host) => ({ host, port: null }));
+    assert.equal((await callCut(bed(), COPY, ['impose', 'probe'], everything)).probe.isProven, false);
+    await assertLifted(bed());
+  });
+
+  it('stores the record, and says that there is no cut, on a host without nft and iptables', async () => {
+    await bed().root(1, 'rm /usr/sbin/nft /usr/sbin/iptables /usr/sbin/ip6tables');
+    const { forecast, probe, read } = await callCut(bed(), COPY, ['forecast', 'impose', 'probe', 'read']);
+    assert.equal(forecast.gap, 'etcd-1 has neither a working nft nor iptables');
+    assert.deepEqual([probe.isProven, probe.detail, read[0]!.record === RECORD], [false, forecast.gap, true]);
+    await assertLifted(bed());
+  });
+});
+
+describe('the cut on hosts without systemd', () => {
+  before(function (this: Context) {
+    skipWithout(this, firewallMissing());
+  });
+  const bed = useBed({ product: 'etcd', hosts: 2, spares: 1, supervisor: 'scripts' });
+
+  it('holds until a reboot, and says so', async () => {
+    const { forecast, probe, read } = await callCut(bed(), COPY, ['forecast', 'impose', 'probe', 'read']);
+    assert.match(forecast.gap ?? '', /after a reboot it could start without the cut/);
+    assert.deepEqual([probe.isProven, probe.detail, read[0]!.stands], [false, forecast.gap, true]);
+    assert.ok(!(await connects(bed(), 1, bed().address(3), 22)));
+    await bed().powerOff(1);
+    await bed().powerOn(1);
+    assert.deepEqual(await readStands(bed()), [false, true]);
+    await assertLifted(bed());
+  });
+});
+
+describe('the cut on a host with a static pod', () => {
+  before(function (this: Context) {
+    skipWithout(this, firewallMissing());
+  });
+  const bed = useBed({ ...KUBEADM_BED, hosts: 1 });
+
+  it('is loaded before the kubelet after a reboot', async () => {
+    assert.ok((await callCut(bed(), [1], ['impose', 'probe'])).probe.isProven);
+    await bed().powerOff(1);
+    await bed().powerOn(1, { services: false });
+    await bed().root(1, 'systemctl start kubelet; nft list table inet raft_inspector_cut');
+    await bed().waitHealthy();
+    assert.ok((await callCut(bed(), [1], ['probe'])).probe.isProven);
+  });
+});
