@@ -1,10 +1,7 @@
 // The NetworkPolicies of a restore drill, and what could open them. Nothing here calls the API server.
 import { isDeepStrictEqual } from 'node:util';
-import { HELPER_LABEL, WITNESS_LABEL } from './helper-spec.ts';
+import { HELPER_LABEL, WITNESS_LABEL, WITNESS_PORTS } from './helper-spec.ts';
 import type { LabelSelector, Labels, NetworkPolicy, Pod, PolicyRule, Requirement, StatefulSet } from './objects.ts';
-
-/** The witness listens on both ports, and the policies let the copy reach only the first. */
-export const WITNESS_PORTS = { control: 18_201, barred: 18_202 } as const;
 
 const DNS_PORT = 53;
 /** A policy sees the port behind a Service, and the DNS of OpenShift listens on this one. */

@@ -4,11 +4,9 @@
 import { unlessFailed } from '../../live/failures.ts';
 import { showList } from '../../model/measure-words.ts';
 import { joinAddress } from '../../system/route.ts';
-import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { tryConnection } from '../try-connection.ts';
-import { WITNESS_PORTS } from './cut-policies.ts';
-import type { Helper } from './helper.ts';
+import { WITNESS_PORTS } from './helper-spec.ts';
 import { addressesOf } from './objects.ts';
 import type { PodHost } from './pod-host.ts';
 
@@ -22,13 +20,12 @@ export async function probePods(hosts: readonly PodHost[]): Promise<string | nul
   const [witness, { api }] = await Promise.all([first.openWitness(), first.session.workload()]);
   try {
     const [{ name }] = await Promise.all([witness.open(), ...hosts.map((host) => host.openNetworkPlace())]);
-    await witness.run(shellScript('sites/kubernetes/shell/listen.sh'), Object.values(WITNESS_PORTS).map(String));
     const addresses = addressesOf(await api.get('pods', name));
     if (addresses.length === 0) return 'the witness pod has no address';
     let doubt: string | null = null;
     // A single connection can fail by chance, so two rounds in a row have to agree.
     const isProven = async (): Promise<boolean> =>
-      (doubt = (await tryRound(hosts, witness, addresses)) ?? (await tryRound(hosts, witness, addresses))) === null;
+      (doubt = (await tryRound(hosts, addresses)) ?? (await tryRound(hosts, addresses))) === null;
     await waitUntil(isProven, { timeoutMs: EFFECT_MS });
     return doubt;
   } finally {
@@ -37,7 +34,7 @@ export async function probePods(hosts: readonly PodHost[]): Promise<string | nul
   }
 }
 
-async function tryRound(hosts: readonly PodHost[], witness: Helper, addresses: readonly string[]) {
+async function tryRound(hosts: readonly PodHost[], addresses: readonly string[]) {
   const findDoubt = async (address: string): Promise<string | null> => {
     const [control, barred] = [joinAddress(address, WITNESS_PORTS.control), joinAddress(address, WITNESS_PORTS.barred)];
     const tryBoth = async (host: PodHost) => {
@@ -45,14 +42,13 @@ async function tryRound(hosts: readonly PodHost[], witness: Helper, addresses: r
       const allowed = await tryConnection(place, control, CONNECT_MS);
       return { name: host.name, allowed, other: await tryConnection(place, barred, CONNECT_MS) };
     };
-    const [listens, ...tries] = await Promise.all([tryConnection(witness, barred, CONNECT_MS), ...hosts.map(tryBoth)]);
+    const tries = await Promise.all(hosts.map(tryBoth));
     const through = tries.filter(({ other }) => other === 'open').map(({ name }) => name);
     if (through.length > 0)
       return (
         `${showList(through)} still reached a pod outside the cut ${EFFECT_MS / 1000} s after the NetworkPolicies ` +
         'were made, so the network plugin does not enforce them'
       );
-    if (listens !== 'open') return 'the witness pod does not listen, which needs the nc of BusyBox in --helper-image';
     const unclear = tries.filter(({ allowed, other }) => allowed !== 'open' || other === null).map(({ name }) => name);
     if (unclear.length === 0) return null;
     return `${showList(unclear)} did not reach even the allowed port of the witness pod, so a failed connection proves nothing`;

@@ -26,13 +26,16 @@ const MORE_NETWORKS = 'k8s.v1.cni.cncf.io/networks';
 
 export const POD_CUT: Cut = {
   async forecast(servers, request) {
-    const { workload, first } = await open(servers);
+    const { workload, hosts, first } = await open(servers);
     const [pods, allowed] = await Promise.all([
       workload.api.list('pods'),
       resultOrError(draftAllowed(first, request.allowed)),
     ]);
     const obstacles = [findHarm(workload, pods), allowed].filter((each) => each instanceof InspectorError);
     const gap = (await findRefusal(workload)) ?? (await findGap(workload, pods));
+    // Pods take seconds to start, which can pass while the drill examines its targets and downloads the backup.
+    if (workload.isLeased && gap === null && obstacles.length === 0)
+      for (const host of hosts) host.prepareProbe(host === first ? 'with-witness' : 'alone');
     const means = `NetworkPolicies in the namespace ${workload.api.namespace}`;
     return { means, gap, obstacles, warnings: warnOfApiServer(workload, request), edits: [] };
   },

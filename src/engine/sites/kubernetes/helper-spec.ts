@@ -1,3 +1,4 @@
+import { shellScript } from '../../system/shell-script.ts';
 import type { ContainerSpec, Labels, Pod, SecurityContext, Volume, VolumeMount } from './objects.ts';
 import { SCC } from './workload.ts';
 
@@ -7,6 +8,8 @@ export const SESSION_LABEL = 'raft-inspector/session';
 /** The labels by which the policies of a restore drill select the helpers of a StatefulSet, and its witness. */
 export const HELPER_LABEL = 'raft-inspector/helper-of';
 export const WITNESS_LABEL = 'raft-inspector/witness-of';
+/** A witness listens on both ports, and the policies let the copy reach only the first. */
+export const WITNESS_PORTS = { control: 18_201, barred: 18_202 } as const;
 export const HELPER_CONTAINER = 'helper';
 /** A helper that nobody has deleted ends by itself, and so frees the volume. */
 const LIFE_SECONDS = 6 * 3600;
@@ -82,6 +85,14 @@ export function levelIn(label: string): string | null {
   return /^[\w.-]+:[\w.-]+:[\w.-]+:(s\d[\w:,.-]*)/.exec(label)?.[1] ?? null;
 }
 
+function commandOf({ role = {} }: HelperRequest): string[] {
+  if (!(WITNESS_LABEL in role)) return ['/bin/sh', '-c', `trap 'exit 0' TERM; sleep ${LIFE_SECONDS} & wait`];
+  const args = [WITNESS_PORTS.control, WITNESS_PORTS.barred, LIFE_SECONDS].map(String);
+  // Kubernetes would turn `$$` into `$`.
+  const script = shellScript('sites/kubernetes/shell/witness.sh').replaceAll('$', () => '$$');
+  return ['/bin/sh', '-c', script, 'sh', ...args];
+}
+
 /** Describes a pod that sees the server's volumes at the same paths, as the same user, and does nothing by itself. */
 export function helperPod(request: HelperRequest): object {
   const { name, session, image, pod, container, volumeMounts, unbound, user, resources, level, labels } = request;
@@ -136,7 +147,7 @@ export function helperPod(request: HelperRequest): object {
           name: HELPER_CONTAINER,
           image,
           imagePullPolicy: 'IfNotPresent',
-          command: ['/bin/sh', '-c', `trap 'exit 0' TERM; sleep ${LIFE_SECONDS} & wait`],
+          command: commandOf(request),
           volumeMounts,
           workingDir: mainDirectory(volumeMounts),
           resources,

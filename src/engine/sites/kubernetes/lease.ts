@@ -109,6 +109,7 @@ function hold(workload: Workload, taken: Lease, leaseMs: number): HostLock {
   };
   const timer = setInterval(() => void renew().catch(() => undefined), leaseMs / BEATS_PER_LEASE).unref();
   api.isPatient = true;
+  workload.isLeased = true;
   workload.confirmLease = async () => {
     if (performance.now() - held.renewedAt > leaseMs / 3) await renew();
     check();
@@ -118,6 +119,7 @@ function hold(workload: Workload, taken: Lease, leaseMs: number): HostLock {
     async release() {
       clearInterval(timer);
       api.isPatient = false;
+      workload.isLeased = false;
       workload.confirmLease = () => Promise.resolve();
       await renewing?.catch(() => undefined);
       const options = { preconditions: { resourceVersion: held.version } };

@@ -52,6 +52,7 @@ export class PodHost implements Host, Container, Orchestrator {
   /** It mounts no volume. */
   private networkHelper: Helper | null = null;
   private witness: Helper | null = null;
+  private preparing: Promise<unknown> | null = null;
   private readonly supplied = new Map<string, ContainerFile>();
   private readonly network: PodNetwork;
 
@@ -119,6 +120,7 @@ export class PodHost implements Host, Container, Orchestrator {
   }
 
   async close(): Promise<void> {
+    await this.preparing;
     this.closeOwn();
     await this.network.close();
     await Promise.all([this.helper, this.networkHelper, this.witness].map(async (helper) => helper?.remove())).finally(
@@ -229,6 +231,12 @@ export class PodHost implements Host, Container, Orchestrator {
     const own = lost.find(({ metadata }) => metadata.name === this.name);
     if (own !== undefined) throw outOfReach(this.name, describeLostNode(own));
     if (lost.some(isRunning) && isRunning(await this.look())) await this.network.prepareRelay();
+  }
+
+  /** Begins to start the pods that a probe of the cut needs. A failure shows when they are used. */
+  prepareProbe(role: 'with-witness' | 'alone'): void {
+    const startWitness = async () => role === 'with-witness' && (await this.openWitness()).open();
+    this.preparing ??= Promise.allSettled([this.openNetworkPlace(), startWitness()]);
   }
 
   /** A pod on the same node that does not belong to the servers. It is made on first use, and ends with this host. */

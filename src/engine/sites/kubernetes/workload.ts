@@ -23,6 +23,9 @@ export class Workload {
   /** While this command holds the lease, this throws if another operator has taken it. */
   confirmLease: () => Promise<void> = () => Promise.resolve();
 
+  /** Whether this command holds the lease, and so is no preview. */
+  isLeased = false;
+
   /** The pods whose volumes a helper of this command has mounted. */
   readonly helped = new Set<string>();
 
