@@ -6,9 +6,18 @@ import { parseDuration } from '../../engine/model/measure-words.ts';
 export const FORMATS = ['table', 'json', 'ndjson', 'yaml', 'md'] as const;
 export type Format = (typeof FORMATS)[number];
 
+const DURATION = '<duration>';
+const UNITS_MS = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 });
+
+/** Writes a duration so that its flag takes it again. */
+function spellDuration(ms: number): string {
+  const [unit = 'ms', size = 1] = UNITS_MS.find(([, each]) => ms >= each && ms % each === 0) ?? [];
+  return `${ms / size}${unit}`;
+}
+
 /** A flag whose value is `250ms`, `5s`, `2m`; parsed to milliseconds. */
 export const durationFlag = Flags.custom<number>({
-  helpValue: '<duration>',
+  helpValue: DURATION,
   parse: async (text) => parseDuration(text),
 });
 
@@ -75,7 +84,9 @@ export function givenFlags<F extends Interfaces.FlagInput>(definitions: F, value
   const given = Object.entries(definitions).flatMap(([name, flag]) => {
     const value: unknown = (values as Record<string, unknown>)[name];
     const isLeftOut = flag.hidden === true || value === undefined || value === false || value === flag.default;
-    return isLeftOut ? [] : [[name, value]];
+    return isLeftOut
+      ? []
+      : [[name, flag.type === 'option' && flag.helpValue === DURATION ? spellDuration(Number(value)) : value]];
   });
   return Object.fromEntries(given) as Values<F>;
 }

@@ -53,8 +53,8 @@ export class DrillSession {
   private journal: DrillJournal | null = null;
   /** The same for a drill on hosts, with the command that brings them back. */
   private onHosts: { readonly hosts: DrillHosts; readonly again: Command } | null = null;
-  /** The command that removes the copy of a restore drill, while that is on its targets. */
-  private cleanUp: Command | null = null;
+  /** Set for a restore drill, with the command that removes its copy while that is on the targets. */
+  private restoring: { readonly cleanUp: Command | null } | null = null;
   private hasBegun = false;
   private timer: NodeJS.Timeout | undefined;
   /** Whether `--timeout` has ended the drill. */
@@ -86,7 +86,7 @@ export class DrillSession {
   }
 
   noteRemains(cleanUp: Command | null): void {
-    this.cleanUp = cleanUp;
+    this.restoring = { cleanUp };
   }
 
   async run(request: DrillRequest): Promise<Answer<DrillRecord>> {
@@ -142,8 +142,9 @@ export class DrillSession {
       // The signal is raised again after the temporary files have been removed.
       if (performance.now() - lastAt < ECHO_MS) return;
       lastAt = performance.now();
-      if (this.cleanUp !== null && this.stop.signal.aborted) {
-        const next = formatCommand(this.cleanUp);
+      if (this.restoring !== null && this.stop.signal.aborted) {
+        if (this.restoring.cleanUp === null) process.exit(EXIT.declined);
+        const next = formatCommand(this.restoring.cleanUp);
         writeError(`Exiting without waiting. The copy stays on its targets, cut off. To remove it:\n  ${next}\n`);
         process.exit(EXIT.partial);
       }

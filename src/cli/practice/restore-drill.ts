@@ -15,8 +15,7 @@ import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { finding } from '../../engine/model/finding.ts';
 import type { Progress } from '../../engine/model/reading.ts';
 import type { RestorePlan } from '../../engine/model/restore-plan.ts';
-import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
-import { fetchCopy } from '../../engine/sites/paths/remote-files.ts';
+import { untilAborted } from '../../engine/system/wait.ts';
 import * as history from '../../engine/workflows/drill/history.ts';
 import type { RestoreResult } from '../../engine/workflows/drill/restore/attempt.ts';
 import { restoreOnTargets } from '../../engine/workflows/drill/restore/on-targets.ts';
@@ -24,6 +23,7 @@ import { restoreOnThisMachine } from '../../engine/workflows/drill/restore/on-th
 import { previewRestore } from '../../engine/workflows/drill/restore/plan.ts';
 import type { RestoreRequest } from '../../engine/workflows/drill/restore/request.ts';
 import { needsBackupError } from '../../engine/workflows/drill/restore/scenario.ts';
+import { withWorkDirectory } from '../../engine/workflows/drill/restore/work-directory.ts';
 import { prepareResults, writeResults } from '../../engine/workflows/drill/run.ts';
 import { type DrillSource, openDrill } from '../../engine/workflows/drill/source.ts';
 import type { LiveFlagValues } from '../cluster/live-flags.ts';
@@ -71,26 +71,38 @@ export interface RestoreCall {
 }
 
 export async function answerRestoreDrill(call: RestoreCall): Promise<Answer<DrillRecord | RestorePlan>> {
-  const { flags, targets, shown } = call;
+  const { flags, targets, session } = call;
   const steps = new RunProgress(call.clearProgress);
+  session.noteRemains(null);
+  session.begin(call.timeoutMs);
   try {
-    const request = await readRequest(call, steps);
-    if (targets === null || flags.execute === true) return await run(call, request, steps);
-    const { plan, obstacles } = await previewRestore(request, targets);
-    call.clearProgress();
-    if (obstacles[0] !== undefined) {
-      if (!call.isQuiet) showOnStderr((style) => [...restorePlanScreen(plan, style), '']);
-      throw withPartialResult(obstacles[0], { data: plan, next: obstacles[0].next });
-    }
-    if (flags.confirm !== undefined) checkConfirmation(flags.confirm, plan.confirm);
-    return {
-      data: plan,
-      next: [withFlags(shown, executeFlags(plan.confirm, true))],
-      screen: (style) => restorePlanScreen(plan, style),
-    };
+    return await withWorkDirectory<Answer<DrillRecord | RestorePlan>>(flags.scratch ?? os.tmpdir(), (scratch) => {
+      const request = readRequest(call, steps, scratch);
+      return targets === null || flags.execute === true ? run(call, request, steps) : preview(call, request, targets);
+    });
+  } catch (error) {
+    throw session.signal.aborted && !(error instanceof InspectorError)
+      ? endedEarly(session, 'no data was restored')
+      : error;
   } finally {
+    session.end();
     steps.end();
   }
+}
+
+async function preview(call: RestoreCall, request: RestoreRequest, targets: OpenedHosts): Promise<Answer<RestorePlan>> {
+  const { plan, obstacles } = await untilAborted(previewRestore(request, targets), request.signal);
+  call.clearProgress();
+  if (obstacles[0] !== undefined) {
+    if (!call.isQuiet) showOnStderr((style) => [...restorePlanScreen(plan, style), '']);
+    throw withPartialResult(obstacles[0], { data: plan, next: obstacles[0].next });
+  }
+  if (call.flags.confirm !== undefined) checkConfirmation(call.flags.confirm, plan.confirm);
+  return {
+    data: plan,
+    next: [withFlags(call.shown, executeFlags(plan.confirm, true))],
+    screen: (style) => restorePlanScreen(plan, style),
+  };
 }
 
 /** The flags add to the checks of the drill file, and replace its limits. */
@@ -112,7 +124,7 @@ function readSource({ scenario, flags }: RestoreCall): DrillSource {
   return { ...source, file: { ...file, objectives, checks: [...file.checks, ...(flags.check ?? [])] } };
 }
 
-async function readRequest(call: RestoreCall, steps: RunProgress): Promise<RestoreRequest> {
+function readRequest(call: RestoreCall, steps: RunProgress, scratch: string): RestoreRequest {
   const { flags, targets, tool, isQuiet, clearProgress } = call;
   const source = readSource(call);
   const allowed = splitCommas(flags['allow-address'] ?? []).map(parseAllowedAddress);
@@ -122,7 +134,6 @@ async function readRequest(call: RestoreCall, steps: RunProgress): Promise<Resto
       '--allow-address needs targets, because the server on this machine has no network',
       'Name spares with --host, --statefulset or --container',
     );
-  const remote = flags.snapshot === undefined ? null : parseHostPath(flags.snapshot);
   const showPhase = phaseLines(isQuiet);
   return {
     ...joinOptions(flags),
@@ -131,8 +142,7 @@ async function readRequest(call: RestoreCall, steps: RunProgress): Promise<Resto
     command: formatCommand(call.shown),
     tool: tool.version,
     repo: flags.repo,
-    snapshot: remote === null ? flags.snapshot : await fetchCopy(remote),
-    snapshotPlace: remote === null ? undefined : flags.snapshot,
+    snapshot: flags.snapshot,
     identity: flags.identity,
     timeline: flags.timeline,
     until: flags.until,
@@ -144,7 +154,7 @@ async function readRequest(call: RestoreCall, steps: RunProgress): Promise<Resto
         ? rehearsalOptions(flags, { root: tool.root, timeoutMs: undefined, clearProgress })
         : serverOptions(flags, tool.root),
     isRehearsed: flags['skip-rehearsal'] !== true,
-    scratch: flags.scratch ?? os.tmpdir(),
+    scratch,
     allowed,
     signal: call.session.signal,
     progress: call.progress,
@@ -162,25 +172,18 @@ async function run(call: RestoreCall, request: RestoreRequest, steps: RunProgres
   if (flags.output !== undefined) prepareResults(flags.output);
   const lastFollowUps = past.records.findLast(({ scenario }) => scenario === RESTORE_DRILL)?.followUps ?? [];
   let again = shown;
-  let result: RestoreResult;
-  try {
-    if (targets === null) session.begin(call.timeoutMs);
-    result = await (targets === null
-      ? restoreOnThisMachine(request, lastFollowUps)
-      : restoreOnTargets(request, targets, {
-          lastFollowUps,
-          onRemains: (areLeft) => session.noteRemains(areLeft ? again : null),
-          confirm: async (plan) => {
-            await consentToPlan(plan, flags.confirm);
-            again = withFlags(shown, executeFlags(plan.confirm, true));
-            steps.begin(plan);
-            session.begin(call.timeoutMs);
-            return flags.confirm === undefined;
-          },
-        }));
-  } finally {
-    session.end();
-  }
+  const result = await (targets === null
+    ? restoreOnThisMachine(request, lastFollowUps)
+    : restoreOnTargets(request, targets, {
+        lastFollowUps,
+        onRemains: (areLeft) => session.noteRemains(areLeft ? again : null),
+        confirm: async (plan) => {
+          await consentToPlan(plan, flags.confirm);
+          again = withFlags(shown, executeFlags(plan.confirm, true));
+          steps.begin(plan);
+          return flags.confirm === undefined;
+        },
+      }));
   return answer(call, result, past, again);
 }
 
@@ -234,12 +237,14 @@ function consentToPlan(plan: RestorePlan, confirm: string | undefined): Promise<
   });
 }
 
+function endedEarly({ isLate }: DrillSession, state: string): InspectorError {
+  if (isLate) return new UnreachableError(`the drill did not finish in time; ${state}`, 'Allow more with --timeout');
+  return new DeclinedError(`interrupted; ${state}`, '');
+}
+
 /** An interruption, a refusal and a fault of the tool end the command as they end any other. */
 function throwUnlessVerdict(error: unknown, record: DrillRecord, session: DrillSession): void {
-  const cleaned = `${record.restore?.cleanUp.detail}`;
-  if (session.isLate)
-    throw new UnreachableError(`the drill did not finish in time; ${cleaned}`, 'Allow more with --timeout');
-  if (session.signal.aborted) throw new DeclinedError(`interrupted; ${cleaned}`, '');
+  if (session.signal.aborted) throw endedEarly(session, record.restore?.cleanUp.detail ?? '');
   if (error instanceof RefusedError) throw withPartialResult(error, { data: record, next: error.next });
   if (!(error instanceof InspectorError)) throw error;
 }

@@ -40,7 +40,7 @@ describe('the guards of drill run restore', function () {
       assert.deepEqual([await holdsCopy(n), await isCut(n)], [false, false], bed.name(n));
       assert.equal(await bed.root(n, 'ls -A -I lost+found "$1"', bed.installer.dataDir), '', bed.name(n));
     }
-    assert.equal(await bed.client(['sh', '-c', 'ls -d /tmp/raft-inspector-drill-* 2>/dev/null || :']), '');
+    assert.equal(await bed.client(['sh', '-c', 'ls -d /tmp/raft-inspector-restore-* 2>/dev/null || :']), '');
   }
 
   /** Starts a drill whose check waits, and returns once the copy serves. */
@@ -82,9 +82,9 @@ describe('the guards of drill run restore', function () {
   });
 
   it('changes nothing in a preview, or without its confirmation', async () => {
-    const { data, next, said } = await type<{ confirm: string }>(drill(['--identity', 'key.txt']), 0);
+    const { data, next, said } = await type<{ confirm: string }>(drill(['--identity', 'key.txt', '--rto', '90m']), 0);
     ({ confirm } = data);
-    assert.match(next[0] ?? '', new RegExp(`--execute --confirm ${confirm}$`), said);
+    assert.match(next[0] ?? '', new RegExp(`--rto 90m .*--execute --confirm ${confirm}$`), said);
     await type(drill(['--identity', 'key.txt', '--execute']), 2);
     await type(drill(['--identity', 'key.txt', '--execute', '--confirm', '00000000']), 4);
     await assertClean();

@@ -1,11 +1,14 @@
 // `drill run restore` without targets, and the choice of its point.
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { DrillRecord } from '../../../src/engine/model/drill-record.ts';
-import { ensureBuilt } from '../../helpers/cli.ts';
+import { BIN, ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
+import { until } from '../../helpers/lab.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { RunningShipper } from './shipper.ts';
 import { ETCD, etcdStore, type Store, tool } from './stores.ts';
@@ -70,6 +73,22 @@ describe('live: a restore drill on this machine', function () {
     fs.appendFileSync(at('drill.yaml'), 'objectives: {rpoMs: 1}\n');
     assert.equal(drill(10, at('drill.yaml')).verdict, 'fail');
     drill(0, at('drill.yaml'), '--rpo', '1h');
+  });
+
+  it('ends at Ctrl-C, and removes what a killed drill has left on this machine', async () => {
+    for (const signal of ['SIGINT', 'SIGKILL'] as const) {
+      const check = `touch ${at(signal)}; sleep 5`;
+      const words = ['drill', 'run', 'restore', '--repo', at('repo'), '--history', at('drills'), '--check', check];
+      const child = spawn(process.execPath, [BIN, ...words, '--scratch', at('scratch')], {
+        env: { ...process.env, ETCD_BINARY: ETCD },
+        stdio: 'ignore',
+      });
+      await until('the check', async () => fs.existsSync(at(signal)), 120_000);
+      child.kill(signal);
+      const [code] = await once(child, 'exit');
+      assert.deepEqual([code, fs.readdirSync(at('scratch')).length], signal === 'SIGINT' ? [5, 0] : [null, 1]);
+    }
+    drill(0);
   });
 
   it('restores a file, whose age has no default limit', () => {

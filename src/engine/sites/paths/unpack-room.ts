@@ -163,9 +163,20 @@ function leadsOutside(name: string): boolean {
 const SIGNALS = ['SIGTERM', 'SIGHUP'] as const;
 const scratch = new Set<string>();
 let isWatching = false;
+let chosenParent: string | undefined;
+
+/** While `work` runs, every scratch directory for which no parent is named is made below this one. */
+export async function useScratchParent<T>(parent: string, work: () => Promise<T>): Promise<T> {
+  chosenParent = parent;
+  try {
+    return await work();
+  } finally {
+    chosenParent = undefined;
+  }
+}
 
 /** Creates a private directory (mode 0700) that is removed when the process ends, even by a signal. */
-export function scratchDirectory(parent = os.tmpdir()): string {
+export function scratchDirectory(parent = chosenParent ?? os.tmpdir()): string {
   const directory = fs.mkdtempSync(path.resolve(parent, 'raft-inspector-'));
   fs.chmodSync(directory, 0o700);
   scratch.add(directory);

@@ -1,13 +1,13 @@
 // One attempt of a restore drill: its clock, what it has learnt so far, and its place in the history of the repository.
 import { randomBytes } from 'node:crypto';
-import fs from 'node:fs';
-import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { CorruptDataError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { FINISHED_CHECK, OWN_CHECK_PREFIX } from '../../../model/drill-names.ts';
 import type { DrillRecord, DrillRestore, FollowUp, ReportHost } from '../../../model/drill-record.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { HostError } from '../../../sites/host.ts';
+import { untilAborted } from '../../../system/wait.ts';
 import { beginDrillAttempt, type DrillAttempt } from '../../repository/attempts/drill.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { readCatalog } from '../../repository/catalog.ts';
@@ -19,6 +19,7 @@ import { kindOfPoint } from './point.ts';
 import { buildRestoreRecord, type Failure } from './record.ts';
 import { nameSource, type RestoreRequest } from './request.ts';
 
+const RECORD_MS = 2000;
 const UNKNOWN = 'unknown';
 const INTACT_CHECK = 'the backup is intact';
 /** These say nothing about the backup, or about a recovery from it. */
@@ -62,22 +63,18 @@ export class RestoreAttempt {
   static async begin(request: RestoreRequest, place: DrillRestore['place']): Promise<RestoreAttempt> {
     const store = request.repo === undefined ? null : await openRepository(request.repo);
     const options = { tool: request.tool, isChosenPoint: kindOfPoint(request) !== 'latest', place };
-    return new RestoreAttempt(request, store, store && (await beginDrillAttempt(store, options)), place);
+    const history = store && (await untilAborted(beginDrillAttempt(store, options), request.signal));
+    return new RestoreAttempt(request, store, history, place);
   }
 
   get runId(): string {
     return `drill-${this.drillId}`;
   }
 
-  /**
-   * Runs the part of the drill that is measured, and keeps the error that ends it.
-   * @param work Is given a private directory on this machine, which is removed afterwards.
-   */
-  async measure(work: (backup: Download, directory: string) => Promise<void>): Promise<void> {
-    const directory = directoryOf(this.request, this.runId);
+  /** Runs the part of the drill that is measured, and keeps the error that ends it. */
+  async measure(work: (backup: Download) => Promise<void>): Promise<void> {
     try {
-      makePrivateDirectory(directory);
-      await work(await this.recorder.phase('download', () => this.download(directory)), directory);
+      await work(await this.recorder.phase('download', () => this.download()));
     } catch (error) {
       const isWay = error instanceof HostError || (error instanceof UnreachableError && this.backup === null);
       const isOwn = error instanceof UsageError || (error instanceof RefusedError && NO_VERDICT.includes(error.rule));
@@ -85,13 +82,11 @@ export class RestoreAttempt {
       const problem = this.request.signal.aborted ? 'it was interrupted' : (error as Error).message;
       this.recorder.check(FINISHED_CHECK, isVerdict ? false : null, problem);
       this.failure = { error, problem, verdict: isVerdict ? 'fail' : 'could-not-run' };
-    } finally {
-      fs.rmSync(directory, { recursive: true, force: true, maxRetries: 2 });
     }
   }
 
-  private async download(directory: string): Promise<Download> {
-    const backup = (this.backup = await download(this.request, this.store, directory));
+  private async download(): Promise<Download> {
+    const backup = (this.backup = await download(this.request, this.store));
     this.restore.snapshot = backup.stored;
     this.recorder.check(INTACT_CHECK, backup.flaw === null, backup.flaw ?? `sha256 ${backup.stored.sha256}`);
     return backup;
@@ -104,15 +99,23 @@ export class RestoreAttempt {
   /** Judges the attempt, and adds it to the history of the repository. */
   async end(lastFollowUps: readonly FollowUp[]): Promise<RestoreResult> {
     const { failure, request, backup, recorder } = this;
-    if (this.product === UNKNOWN) this.product = await this.readProduct();
+    if (this.product === UNKNOWN) this.product = (await this.unlessInterrupted(this.readProduct())) ?? UNKNOWN;
     const completeAtMs = backup?.completeAtMs ?? null;
     const record = buildRestoreRecord(this, request, {
       rpoMs: completeAtMs === null ? null : Math.max(0, recorder.startedAt.getTime() - completeAtMs),
       failure,
       lastFollowUps,
     });
-    await this.history?.end(record, this.classify(record), backup?.fetched?.damage, failure?.error);
+    await this.unlessInterrupted(
+      this.history?.end(record, this.classify(record), backup?.fetched?.damage, failure?.error),
+    );
     return { record, findings: this.history?.findings ?? [], error: failure?.error ?? null };
+  }
+
+  /** The repository may be the reason why the operator has ended the drill. */
+  private async unlessInterrupted<T>(work: Promise<T> | undefined): Promise<T | undefined> {
+    if (!this.request.signal.aborted) return work;
+    return Promise.race([work, delay(RECORD_MS, undefined, { ref: false })]);
   }
 
   /** A drill that has failed early still belongs to the others of its repository. */
@@ -126,19 +129,5 @@ export class RestoreAttempt {
     if (verdict === 'could-not-run') return this.request.signal.aborted ? 'interrupted' : 'incomplete';
     if (this.backup?.flaw != null || this.failure?.error instanceof CorruptDataError) return 'damaged';
     return this.failure === null ? 'check-failed' : 'failed';
-  }
-}
-
-/** Its name follows from the id, so that the clean-up after a kill finds it. */
-export function directoryOf({ scratch }: Pick<RestoreRequest, 'scratch'>, runId: string): string {
-  return path.resolve(scratch, `raft-inspector-${runId}`);
-}
-
-function makePrivateDirectory(directory: string): void {
-  try {
-    fs.mkdirSync(directory, { mode: 0o700 });
-  } catch (cause) {
-    const problem = `cannot create ${directory} (${(cause as NodeJS.ErrnoException).code})`;
-    throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
   }
 }

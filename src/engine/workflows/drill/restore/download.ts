@@ -1,13 +1,14 @@
 // Gets the backup of a restore drill, and the facts about it that an auditor asks for.
-import fs from 'node:fs';
 import type { DrillRestore } from '../../../model/drill-record.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { stateOfSnapshot } from '../../../model/state-as-of.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { requireChecksum, verifyForRestore } from '../../../operations/restore/restore.ts';
 import { refuseRepositoryWithLog } from '../../../operations/replay/repository-as-source.ts';
-import { withNames } from '../../../sites/paths/remote-files.ts';
-import { digestOfFiles, fingerprintTree, hashFile } from '../../../system/tree.ts';
+import { fetchCopy, withNames } from '../../../sites/paths/remote-files.ts';
+import { parseHostPath } from '../../../sites/paths/host-path.ts';
+import { untilAborted } from '../../../system/wait.ts';
+import { describeStored } from '../../recover/run/restored-backup.ts';
 import type { RunBackup } from '../../recover/run/backup.ts';
 import { readExistingCatalog } from '../../repository/catalog.ts';
 import { fetchBackup, type FetchedBackup } from '../../repository/fetch.ts';
@@ -18,6 +19,8 @@ import type { RestoreRequest } from './request.ts';
 export interface Download extends RunBackup {
   readonly snapshot: SnapshotFileReport;
   readonly stored: NonNullable<DrillRestore['snapshot']>;
+  /** The file of `--snapshot` on this machine. */
+  readonly file?: string;
   /** The entry that was asked for, or drawn. */
   readonly until: number | undefined;
   /** The time up to which the backup holds every write. Null if nothing shows it. */
@@ -26,25 +29,35 @@ export interface Download extends RunBackup {
   readonly flaw: string | null;
 }
 
-export async function download(request: RestoreRequest, store: ObjectStore | null, scratch: string): Promise<Download> {
-  if (store !== null) return downloadFromRepository(request, store, scratch);
-  const { snapshot: file = '', snapshotPlace = file, overrides = [], keys, progress } = request;
+export function download(request: RestoreRequest, store: ObjectStore | null): Promise<Download> {
+  return untilAborted(store === null ? downloadFile(request) : downloadFromRepository(request, store), request.signal);
+}
+
+async function downloadFile({
+  snapshot: place = '',
+  overrides = [],
+  keys,
+  progress,
+}: RestoreRequest): Promise<Download> {
+  const remote = parseHostPath(place);
+  const file = remote === null ? place : await fetchCopy(remote);
   refuseRepositoryWithLog(file);
-  const snapshot = await withNames(new Map([[file, snapshotPlace]]), () =>
+  const snapshot = await withNames(new Map([[file, place]]), () =>
     verifyForRestore({ file, overrides, progress, ...(keys && { keys }) }),
   );
-  const { path, bytes, takenAt } = snapshot;
+  const { takenAt } = snapshot;
   return {
     snapshot,
-    stored: { path, bytes, takenAt, sha256: await digest(file) },
+    file,
+    stored: await describeStored(snapshot, undefined, file),
     until: undefined,
     completeAtMs: takenAt === null ? null : Date.parse(takenAt),
     flaw: null,
   };
 }
 
-async function downloadFromRepository(request: RestoreRequest, store: ObjectStore, scratch: string): Promise<Download> {
-  const { identity, timeline, beforeMs, keys, progress, overrides = [] } = request;
+async function downloadFromRepository(request: RestoreRequest, store: ObjectStore): Promise<Download> {
+  const { identity, timeline, scratch, beforeMs, keys, progress, overrides = [] } = request;
   const { seed } = request.source.file;
   const isLatest = kindOfPoint(request) === 'latest';
   const timelines = isLatest ? [] : (await readExistingCatalog(store)).timelines;
@@ -53,18 +66,10 @@ async function downloadFromRepository(request: RestoreRequest, store: ObjectStor
   const wanted = { identity, timeline, beforeMs, until, scratch, ...(keys && { keys }), ...(progress && { progress }) };
   const fetched = await fetchBackup(store, wanted);
   const snapshot = requireChecksum(fetched.snapshot.report, overrides);
-  const used = fetched.choice.backups.find(({ record }) => snapshot.path === `${store.location}/${record.object}`);
-  const { bytes, sha256 } = used?.record ?? { bytes: snapshot.bytes, sha256: '' };
   return {
     snapshot,
     fetched,
-    stored: {
-      path: snapshot.path,
-      bytes,
-      takenAt: snapshot.takenAt,
-      // A record that was rebuilt from the log has no checksum.
-      sha256: sha256 || (await digest(fetched.snapshot.file)),
-    },
+    stored: await describeStored(snapshot, fetched, ''),
     until,
     completeAtMs: isLatest ? fetched.complete.atMs : (timelines[0]?.ranges[0]?.to.atMs ?? null),
     flaw: findFlaw(fetched, isLatest),
@@ -78,11 +83,7 @@ function findFlaw({ damage: [damaged], complete, knownEnd, findings }: FetchedBa
   return findings.some(({ rule }) => rule === 'earlier-history') ? 'the newest timeline cannot be restored' : null;
 }
 
-async function digest(file: string): Promise<string> {
-  return fs.statSync(file).isDirectory() ? digestOfFiles(await fingerprintTree(file)) : (await hashFile(file)).sha256;
-}
-
 export function describeReached({ snapshot }: Download, replay: Replay | undefined): DrillRestore['reached'] {
-  const { index, time } = replay?.asOf ?? stateOfSnapshot(snapshot);
-  return { index, time, replayed: replay?.report.entries ?? 0 };
+  const { index, time, bound } = replay?.asOf ?? stateOfSnapshot(snapshot);
+  return { index, time, bound, replayed: replay?.report.entries ?? 0 };
 }

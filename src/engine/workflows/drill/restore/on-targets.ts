@@ -1,6 +1,4 @@
 // A restore drill on the operator's spare hosts, pods or containers.
-import fs from 'node:fs';
-import path from 'node:path';
 import { CheckFailedError, InspectorError, RefusedError } from '../../../errors.ts';
 import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import { withConnection } from '../../../live/with-connection.ts';
@@ -16,8 +14,9 @@ import { operatorName } from '../../../operations/steps/operator.ts';
 import { setDataAside } from '../../../sites/data.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
+import { untilAborted } from '../../../system/wait.ts';
 import { listRunEvents } from '../../recover/report/from-run.ts';
-import { directoryOf, RestoreAttempt, type RestoreResult } from './attempt.ts';
+import { RestoreAttempt, type RestoreResult } from './attempt.ts';
 import { findRemains, firstChangeId, removeRemains, stopCopy } from './clean-up.ts';
 import { describeReached, type Download } from './download.ts';
 import { findTargets, type Located, planRestore, prepareRecovery, refuseOpenCut } from './plan.ts';
@@ -64,15 +63,13 @@ class TargetDrill {
 
   async run(): Promise<RestoreResult> {
     const { request, calls } = this;
-    let planned = await planRestore(request, this.targets);
+    let planned = await untilAborted(planRestore(request, this.targets), request.signal);
     if (planned.obstacles[0] !== undefined) throw planned.obstacles[0];
     const isAsked = await calls.confirm(planned.plan);
     const { remains } = planned;
     if (remains !== null) {
       request.onPhase('clean up after the unfinished drill');
       await this.removeCopy();
-      if (remains.record !== null)
-        fs.rmSync(directoryOf(request, remains.record.runId), { recursive: true, force: true });
     }
     // Anything may have happened while the operator read the plan.
     if (remains !== null || isAsked) planned = await planRestore(request, this.targets);
@@ -90,10 +87,10 @@ class TargetDrill {
       found: describeSpare(spare),
       role: 'target',
     }));
-    await attempt.measure(async (backup, directory) => {
+    await attempt.measure(async (backup) => {
       const { recorder } = attempt;
       await recorder.phase('cut off', () => this.cutOff(attempt, spares));
-      await recorder.phase('restore', () => this.recover(attempt, backup, directory));
+      await recorder.phase('restore', () => this.recover(attempt, backup));
       await recorder.phase('check', () => this.check(attempt));
     });
     if (this.isCut) await this.cleanUp(attempt);
@@ -131,12 +128,12 @@ class TargetDrill {
     );
   }
 
-  private async recover(attempt: RestoreAttempt, backup: Download, directory: string): Promise<void> {
+  private async recover(attempt: RestoreAttempt, backup: Download): Promise<void> {
     const { request } = this;
     const { recorder, restore, runId } = attempt;
     const prepared = await prepareRecovery(request, this.targets, backup, {
       runId,
-      caseDir: path.join(directory, 'case'),
+      isCutOff: restore.cut?.isProven === true,
       within: this.change,
       // An interruption takes effect before the next step, or while a step waits.
       onEvent: (event) => {

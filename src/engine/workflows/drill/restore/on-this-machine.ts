@@ -22,28 +22,27 @@ export async function restoreOnThisMachine(
 ): Promise<RestoreResult> {
   const attempt = await RestoreAttempt.begin(request, { kind: 'local', names: [] });
   attempt.notTested.push(LEFT_OUT);
-  await attempt.measure((backup, directory) =>
-    untilAborted(rehearse(attempt, request, backup, directory), request.signal),
-  );
+  await attempt.measure((backup) => untilAborted(rehearse(attempt, request, backup), request.signal));
   if (attempt.restore.reached !== null) attempt.restore.cleanUp = { isDone: true, detail: 'the copy was deleted' };
   return attempt.end(lastFollowUps);
 }
 
-async function rehearse(attempt: RestoreAttempt, request: RestoreRequest, backup: Download, scratch: string) {
+async function rehearse(attempt: RestoreAttempt, request: RestoreRequest, backup: Download) {
   const { recorder, restore } = attempt;
-  const { beforeMs, binary, overrides, keys, progress } = request;
+  const { beforeMs, scratch, binary, overrides, keys, progress } = request;
   const { checks: commands } = request.source.file;
   const { fetched } = backup;
   // After damage, the newest state is the one before it, as in `recover run`.
   const until = backup.until ?? (beforeMs === undefined ? fetched?.complete.index : undefined);
-  const replay = fetched && (await planReplay({ ...fetched, members: [] }, { until, beforeMs, binary, overrides }));
+  const replay =
+    fetched && (await planReplay({ ...fetched, members: [] }, { until, beforeMs, binary, overrides, scratch }));
   restore.reached = describeReached(backup, replay);
   const beganMs = recorder.nowMs();
   request.onPhase('restore');
   const report = await rehearseSnapshot({
     ...request.server,
     ...(keys && { keys }),
-    file: request.snapshot ?? '',
+    file: backup.file ?? '',
     openReplay: () => Promise.resolve(replay),
     checks: commands,
     scratch,

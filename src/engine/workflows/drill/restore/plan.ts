@@ -12,7 +12,6 @@ import { loadCut } from '../../../sites/platforms.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { describeNeeds } from '../../recover/run/backup.ts';
 import { type PreparedRun, prepareRun, type RunOptions } from '../../recover/run/run.ts';
-import { makeDownloadDirectory } from '../../repository/fetch.ts';
 import { openRepository } from '../../repository/open.ts';
 import { findAllServers } from '../staging/drill-hosts.ts';
 import { type CutTargets, findRemains, type Remains } from './clean-up.ts';
@@ -93,20 +92,13 @@ export async function previewRestore(request: RestoreRequest, named: Targets): P
   const targets = await findTargets(named);
   const planned = await planRestore(request, targets);
   if (planned.obstacles.length > 0) return planned;
-  const directory = makeDownloadDirectory(request);
-  const backup = await download(
-    request,
-    request.repo === undefined ? null : await openRepository(request.repo),
-    directory,
-  );
+  const backup = await download(request, request.repo === undefined ? null : await openRepository(request.repo));
   const flaw = backup.flaw === null ? [] : [`The drill is going to fail, because ${backup.flaw}.`];
   const risks = [...flaw, ...planned.plan.risks, ...describeNeeds(backup.snapshot)];
   const plan = { ...planned.plan, snapshot: backup.stored, risks };
   if (planned.remains !== null) return { ...planned, plan };
-  // Behind the cut, the join settings lead nowhere.
-  const overrides = [...(request.overrides ?? []), ...(plan.cut.gap === null ? ['joins-other-cluster'] : [])];
-  const own = { runId: 'drill', caseDir: path.join(directory, 'case'), isPreview: true };
-  const prepared = await prepareRecovery({ ...request, overrides }, targets, backup, own);
+  const own = { runId: 'drill', isCutOff: plan.cut.gap === null, isPreview: true };
+  const prepared = await prepareRecovery(request, targets, backup, own);
   await prepared.release();
   const obstacles = prepared.conflict === null ? prepared.obstacles : [prepared.conflict];
   const reached = describeReached(backup, prepared.replay);
@@ -122,7 +114,11 @@ export function prepareRecovery(
   request: RestoreRequest,
   { hosts, names, hints, access }: Targets,
   backup: Download,
-  { runId, ...own }: Pick<RunOptions, 'caseDir' | 'within' | 'isPreview' | 'onEvent' | 'onWait'> & { runId: string },
+  {
+    runId,
+    isCutOff,
+    ...own
+  }: Pick<RunOptions, 'within' | 'isPreview' | 'onEvent' | 'onWait'> & Omit<NonNullable<RunOptions['drill']>, 'backup'>,
 ): Promise<PreparedRun> {
   return prepareRun({
     ...request,
@@ -131,12 +127,14 @@ export function prepareRecovery(
     names,
     hints,
     access,
+    caseDir: path.join(request.scratch, 'case'),
+    snapshot: backup.file,
     until: backup.until,
     replace: hosts.map(({ name }) => name),
     targetMembers: hosts.length,
     rehearsal: request.isRehearsed ? request.server : undefined,
     dataOnHosts: true,
-    drill: { runId, backup },
+    drill: { runId, backup, isCutOff },
   });
 }
 

@@ -7,7 +7,7 @@ import { asSentence, counted, showDuration, showList, showSize, showTime } from 
 import { hideSecretsIn } from '../../../model/secrets.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { listFacts } from '../../../report/parts.ts';
-import { missedWords } from '../../../report/words.ts';
+import { describeObjectives } from '../../../report/words.ts';
 import { carryFollowUps, decideVerdict } from '../record.ts';
 import { buildTimeline, type Recorder } from '../timeline.ts';
 import { listLimits, type RestoreRequest } from './request.ts';
@@ -134,7 +134,7 @@ function writeStatement({ restore, recorder, notTested }: Observed, judged: Judg
       ? `The copy served${checked}.`
       : asSentence(`it is not proven that the cluster can be restored: ${judged.problem}`),
     gaps.join(' '),
-    describeObjectives(judged),
+    describeFigures(judged),
   ];
 }
 
@@ -147,9 +147,8 @@ function describeWork({ snapshot, reached, place, cleanUp }: DrillRestore): stri
   return `${restored} ${asSentence(cleanUp.detail)}`;
 }
 
-function describeObjectives({ objectives, rtoMs, rpoMs }: Judged): string {
+function describeFigures({ objectives, rtoMs, rpoMs }: Judged): string {
   if (rtoMs === null) return 'No recovery time was measured.';
   const loss = rpoMs === undefined ? '' : ` A disaster would have lost the last ${showDuration(rpoMs)} at most.`;
-  const missed = objectives.filter(({ ok }) => !ok).map((objective) => asSentence(missedWords(objective)));
-  return `The recovery took ${showDuration(rtoMs)}.${loss} ${missed.join(' ') || 'Every objective was met.'}`;
+  return `The recovery took ${showDuration(rtoMs)}.${loss} ${describeObjectives(objectives)}`;
 }

@@ -11,7 +11,6 @@ type SharedWithRecovery = Pick<
   | 'tool'
   | 'repo'
   | 'snapshot'
-  | 'snapshotPlace'
   | 'identity'
   | 'timeline'
   | 'beforeMs'
@@ -37,7 +36,7 @@ export interface RestoreRequest extends SharedWithRecovery {
   readonly server: RehearsalServerOptions;
   /** Whether the recovery on the targets is tried on this machine first, as `recover run` does by default. */
   readonly isRehearsed: boolean;
-  /** The download goes below this directory. */
+  /** A private directory for the download, which the caller removes. */
   readonly scratch: string;
   readonly allowed: readonly AllowedAddress[];
   readonly signal: AbortSignal;
@@ -58,8 +57,8 @@ export function listLimits({ source: { file }, repo }: Pick<RestoreRequest, 'sou
   });
 }
 
-export function nameSource({ repo, snapshot, snapshotPlace }: RestoreRequest): string {
-  return repo ?? snapshotPlace ?? snapshot ?? '';
+export function nameSource({ repo, snapshot }: RestoreRequest): string {
+  return repo ?? snapshot ?? '';
 }
 
 export function showAllowed({ allowed }: Pick<RestoreRequest, 'allowed'>): string[] {

@@ -64,12 +64,15 @@ type ReplayChoice = { replay?: Replay; refusal?: RefusedError; risk?: string };
 /** The logs of the hosts are left out, because nothing that they add lies before a point that the repository holds. */
 async function planRewind(
   fetched: FetchedBackup,
-  { beforeMs, until, binary, overrides }: RunOptions,
+  { beforeMs, until, binary, overrides, scratch }: RunOptions,
   findRemote: FindRemoteProgram,
 ): Promise<ReplayChoice> {
   try {
     return {
-      replay: await planReplay({ ...fetched, members: [] }, { beforeMs, until, binary, findRemote, overrides }),
+      replay: await planReplay(
+        { ...fetched, members: [] },
+        { beforeMs, until, binary, findRemote, overrides, scratch },
+      ),
     };
   } catch (error) {
     if (error instanceof RefusedError) return { refusal: error };
@@ -112,8 +115,8 @@ async function planLongestReplay(
     const reach = await findReach(sources);
     if (survey !== undefined && (reach.index === after || !endsAfter(reach, survey))) return {};
     isNeeded = true;
-    const { binary, overrides } = options;
-    return { replay: await planReplay(sources, { until: reach.index, binary, findRemote, overrides }) };
+    const { binary, overrides, scratch } = options;
+    return { replay: await planReplay(sources, { until: reach.index, binary, findRemote, overrides, scratch }) };
   } catch (error) {
     const reason = `the log cannot be replayed on the snapshot: ${describeObstacle(error)}`;
     if (!isNeeded) return { risk: asSentence(reason, []) };

@@ -209,7 +209,8 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
     const isRestart = change === 'restart';
     // Such a server is only waited for.
     if (isRestart && isRunning) return {};
-    const { access, overrides } = this.sources.options;
+    const { access, overrides, drill } = this.sources.options;
+    if (drill?.isCutOff === true) return {};
     const recorded = [
       ...[...this.disks.values()].flatMap(({ evidence }) => evidence.report.confState?.members ?? []),
       ...(gatherFacts(this.sources).run.oldVoters?.voters ?? []),

@@ -43,6 +43,8 @@ export interface RunOptions {
   readonly until?: number | undefined;
   /** The server program that replays a log. */
   readonly binary?: string | undefined;
+  /** The directory in which it does so. By default, that for temporary files. */
+  readonly scratch?: string | undefined;
   /** The host whose cluster is kept when the hosts disagree. */
   readonly keep?: string | undefined;
   /** The hosts whose data is set aside, whatever it holds. */
@@ -79,6 +81,8 @@ export interface RunOptions {
     /** The ids of all changes on the hosts begin with it. */
     readonly runId: string;
     readonly backup: RunBackup;
+    /** Whether the cut stands, or is going to, so that the join settings lead nowhere. */
+    readonly isCutOff: boolean;
   };
   /** Receives what goes wrong with the lock or the record, and does not stop the run. */
   readonly onWarning?: ((text: string) => void) | undefined;
