@@ -12,7 +12,6 @@ interface Answers {
   readonly forecast: CutForecast;
   readonly probe: CutProof;
   readonly read: CutState[];
-  readonly seconds: Record<string, number>;
 }
 
 for (const engine of ['docker', 'podman'] as const)
@@ -23,9 +22,7 @@ for (const engine of ['docker', 'podman'] as const)
 
     async function call(names: string, ...verbs: string[]): Promise<Answers> {
       const program = [process.execPath, '--import=tsx', path.join(import.meta.dirname, 'bed/call-cut.ts')];
-      const answers = JSON.parse(await machine().run('env', '-C', ROOT, ...program, names, ...verbs)) as Answers;
-      console.log(JSON.stringify(answers.seconds));
-      return answers;
+      return JSON.parse(await machine().run('env', '-C', ROOT, ...program, names, ...verbs)) as Answers;
     }
 
     function create(name: string, peer: string, ...flags: string[]): Promise<string> {
@@ -41,7 +38,7 @@ for (const engine of ['docker', 'podman'] as const)
       );
     }
 
-    it('parts running servers from a neighbour and the machine, outlasts a restart, and puts all back', async () => {
+    it('parts servers from a neighbour and the machine, outlasts a restart, and puts all back', async () => {
       await machine().engine('network', 'create', '--subnet=10.77.0.0/24', 'shop');
       const members = (await onOneMachine(machine(), 'shop', 2379)).map((member, at): Member => ({
         ...member,
@@ -69,6 +66,7 @@ for (const engine of ['docker', 'podman'] as const)
 
       const { forecast, probe } = await call(etcd.names, 'forecast', 'read', 'impose', 'probe');
       assert.deepEqual([forecast.gap, forecast.warnings, probe.isProven], [null, [], true]);
+      await machine().engine('start', 'shop-1', 'shop-2', 'shop-3');
       assert.equal(probe.exceptions.length, engine === 'docker' ? 1 : 2);
       await assertCutOff();
       assert.deepEqual(await reachedFrom(machine(), 'database', [`${await addressOf(machine(), 'shop-1')} 2379`]), []);
@@ -87,6 +85,7 @@ for (const engine of ['docker', 'podman'] as const)
         members.map(({ container }) => ({ host: container, ...state })),
       );
 
+      await machine().engine('start', 'shop-3');
       await call('shop-1', 'lift');
       assert.ok((await call(etcd.names, 'lift', 'lift', 'read')).read.every(({ hasRemains }) => !hasRemains));
       assert.deepEqual(await engineState(machine()), before);

@@ -1,4 +1,4 @@
-// Calls the cut on a machine of the bed, and prints the answer and the seconds of each call as JSON.
+// Calls the cut on a machine of the bed, and prints the answer of each call as JSON.
 // Usage: call-cut.ts CONTAINER,CONTAINER forecast|impose|probe|read|lift...
 import { CONTAINER_CUT as cut } from '../../../src/engine/sites/containers/cut.ts';
 import { findServer } from '../../../src/engine/sites/platforms.ts';
@@ -15,10 +15,5 @@ const calls = {
   lift: () => cut.lift(servers),
 };
 const answers: Record<string, unknown> = {};
-const seconds: Record<string, number> = {};
-for (const verb of verbs as (keyof typeof calls)[]) {
-  const startedAt = performance.now();
-  answers[verb] = await calls[verb]();
-  seconds[verb] = Math.round(performance.now() - startedAt) / 1000;
-}
-process.stdout.write(JSON.stringify({ ...answers, seconds }));
+for (const verb of verbs as (keyof typeof calls)[]) answers[verb] = await calls[verb]();
+process.stdout.write(JSON.stringify(answers));

@@ -95,9 +95,11 @@ async function impose(servers: CutServers, _request: CutRequest, record: string)
     .open()
     .catch(() => undefined);
   await settle(
-    noted.map((target) => {
+    noted.map(async (target) => {
+      // After the move, a server would wait for its dead connections until the engine kills it.
+      if (hasProcess(target.container) && !isWithin(target)) await target.server.service.stop();
       const flags = (target.note.move?.names ?? []).map((name) => `--alias=${name}`);
-      return attachOnly(target, [{ network, flags }], networksOf(target.container));
+      await attachOnly(target, [{ network, flags }], networksOf(target.container));
     }),
   );
 }

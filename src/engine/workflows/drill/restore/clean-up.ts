@@ -113,7 +113,9 @@ export async function removeRemains(
     restored.map(async ({ host, service }) => {
       const { spare } = own.find((each) => each.spare.host === host.name) ?? {};
       // A server that cannot start alone, or at all, is left to its supervisor as it was before.
-      if (spare !== undefined && service.release !== undefined) await service.release();
+      // The engine of a container is none: it does not start one that was stopped on request.
+      const isSupervised = service.release !== undefined && service.kind !== 'container';
+      if (spare !== undefined && isSupervised) await service.release?.();
       else if (spare?.wasRunning === true) await gate.start(host.name, service);
     }),
   );
