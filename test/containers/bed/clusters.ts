@@ -8,6 +8,9 @@ import type { ContainerBed, Machine } from './bed.ts';
 
 const KEYS = 20;
 
+/** Whether a container is started, or only created. */
+type Mode = 'run' | 'create';
+
 export interface Member {
   readonly machine: Machine;
   readonly container: string;
@@ -58,10 +61,15 @@ export abstract class ContainerCluster {
   protected abstract countKeys(member: Member): Promise<number>;
   protected abstract countVoters(member: Member): Promise<number>;
 
-  protected async create(member: Member, dataDir: string, words: readonly string[]): Promise<void> {
+  protected async create(member: Member, mode: Mode, dataDir: string, words: readonly string[]): Promise<void> {
     const { machine, container, network } = member;
     const flags = [`--name=${container}`, '--restart=always', `--volume=${container}:${dataDir}`, ...network];
-    await machine.engine('run', '--detach', ...flags, ...this.bed.programMounts, ...words);
+    await machine.engine(
+      ...(mode === 'run' ? ['run', '--detach'] : ['create']),
+      ...flags,
+      ...this.bed.programMounts,
+      ...words,
+    );
   }
 
   protected async call<T>({ machine, port }: Member, route: string, body?: object, ...more: string[]): Promise<T> {
@@ -88,12 +96,26 @@ export async function onOneMachine(machine: Machine, stem: string, port: number)
   }));
 }
 
+/** Three more on the network of those, under other names and ports. */
+export function beside(members: readonly Member[], stem: string, port: number): Member[] {
+  return members.map(({ machine, network: [network = ''] }, at) => {
+    const published = 10_000 * (at + 1) + 1000 + port;
+    return {
+      machine,
+      container: `${stem}-${at + 1}`,
+      peerHost: `${stem}${at + 1}`,
+      port: published,
+      network: [network, `--network-alias=${stem}${at + 1}`, `--publish=${published}:${port}`],
+    };
+  });
+}
+
 export class EtcdContainers extends ContainerCluster {
   /** Its image has no shell. */
-  async start(): Promise<this> {
+  async install(mode: Mode): Promise<this> {
     const all = this.members.map(({ peerHost }, at) => `n${at + 1}=http://${peerHost}:2380`).join(',');
     for (const [at, member] of this.members.entries())
-      await this.create(member, '/etcd-data', [
+      await this.create(member, mode, '/etcd-data', [
         `--env=ETCD_INITIAL_CLUSTER=${all}`,
         '--env=ETCD_INITIAL_CLUSTER_STATE=new',
         IMAGES.etcd,
@@ -105,9 +127,18 @@ export class EtcdContainers extends ContainerCluster {
         `--advertise-client-urls=http://${member.peerHost}:2379`,
         `--initial-advertise-peer-urls=http://${member.peerHost}:2380`,
       ]);
-    await this.writeKeys((key) => this.call(this.members[0]!, '/v3/kv/put', { key: btoa(key), value: btoa('test') }));
+    return this;
+  }
+
+  async start(): Promise<this> {
+    await this.install('run');
+    await this.writeKeys((key) => this.put(key, 'test'));
     await this.assertWhole();
     return this;
+  }
+
+  async put(key: string, value: string): Promise<void> {
+    await this.call(this.members[0]!, '/v3/kv/put', { key: btoa(key), value: btoa(value) });
   }
 
   async memberIds(member: Member): Promise<string[]> {
@@ -125,9 +156,9 @@ export class EtcdContainers extends ContainerCluster {
     await waitFor('a campaign among the old members', namesAll, 30_000, 500);
   }
 
-  protected async countKeys(member: Member): Promise<number> {
+  async countKeys(member: Member): Promise<number> {
     const range = { key: btoa('key'), range_end: btoa('kez'), count_only: true };
-    return Number((await this.call<{ count: string }>(member, '/v3/kv/range', range)).count);
+    return Number((await this.call<{ count?: string }>(member, '/v3/kv/range', range)).count ?? 0);
   }
 
   protected async countVoters(member: Member): Promise<number> {
@@ -146,7 +177,7 @@ exec vault server -config=/vault/config "$@"
 export class VaultContainers extends ContainerCluster {
   private token = '';
 
-  async start(): Promise<this> {
+  async install(mode: Mode): Promise<this> {
     const entryPoint = this.bed.file('vault-entry-point');
     fs.writeFileSync(entryPoint, VAULT_ENTRY_POINT, { mode: 0o755 });
     for (const member of this.members) {
@@ -154,7 +185,7 @@ export class VaultContainers extends ContainerCluster {
       const directory = await member.machine.engine('volume', 'inspect', '--format={{.Mountpoint}}', member.container);
       const settings = fs.mkdtempSync(this.bed.file('settings-'));
       await member.machine.run('chown', '100:1000', directory.trim(), settings);
-      await this.create(member, '/vault/file', [
+      await this.create(member, mode, '/vault/file', [
         `--volume=${entryPoint}:/usr/local/bin/docker-entrypoint.sh:ro`,
         `--volume=${settings}:/vault/config`,
         '--user=vault',
@@ -163,6 +194,11 @@ export class VaultContainers extends ContainerCluster {
         'server',
       ]);
     }
+    return this;
+  }
+
+  async start(): Promise<this> {
+    await this.install('run');
     const first = this.members[0]!;
     await waitFor('Vault to listen', () => this.call(first, '/v1/sys/seal-status'), 90_000, 500);
     const shares = { secret_shares: 1, secret_threshold: 1 };
