@@ -161,6 +161,7 @@ describe('the guide, on three hosts with etcd', function () {
     }
     assert.ok(fs.existsSync(bed().laptopPath('2027-q1/report.html')));
     await reader.type(GUIDE.drill, /drill history --repo.*--due/);
+    await reader.type(GUIDE.drill, /drill history.*\.html/);
   });
 
   it('previews a drill', async () => {

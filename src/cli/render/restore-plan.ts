@@ -1,5 +1,6 @@
-import { counted, showDuration, showList, showSize, showTime } from '../../engine/model/measure-words.ts';
+import { counted, showList, showSize, showTime } from '../../engine/model/measure-words.ts';
 import type { RestorePlan } from '../../engine/model/restore-plan.ts';
+import { objectiveValue } from '../../engine/report/words.ts';
 import { head, paragraphs, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 
@@ -18,7 +19,7 @@ export function* restorePlanScreen(plan: RestorePlan, style: Style): Lines {
   const reachable = showList(['its own members', 'you', ...cut.allowed]);
   const limits = plan.objectives.map(
     ({ name, limit, isDefault }) =>
-      `${name === 'rtoMs' ? 'RTO' : 'RPO'} ${showDuration(limit)}${isDefault ? " (the tool's default)" : ''}`,
+      `${name === 'rtoMs' ? 'RTO' : 'RPO'} ${objectiveValue(name, limit)}${isDefault ? " (the tool's default)" : ''}`,
   );
   yield* paragraphs(style, [
     [
@@ -27,7 +28,12 @@ export function* restorePlanScreen(plan: RestorePlan, style: Style): Lines {
       style.caution,
     ],
     ['backup', describeBackup(plan)],
-    ['cut', cut.gap === null ? `With ${cut.means}, the copy reaches only ${reachable}` : null],
+    [
+      'cut',
+      cut.gap === null
+        ? `With ${cut.means}, the copy reaches only ${reachable}, apart from services such as DNS`
+        : null,
+    ],
     ['cut', cut.gap === null ? null : `It cannot be proven: ${cut.gap}`, style.caution],
     ['checks', checks.length === 0 ? 'None of your own. Add --check to test your application' : [...checks]],
     ['limits', limits.join(', ')],
@@ -41,6 +47,7 @@ function describeBackup({ snapshot, point, reached }: RestorePlan): string[] {
   const time = reached?.time == null ? '' : `, ${showTime(reached.time)}`;
   const state = `It restores ${POINTS[point]}${reached?.index == null ? '' : `: entry ${reached.index}${time}`}`;
   if (snapshot === null) return [state];
+  const taken = snapshot.takenAt === null ? '' : ` from ${showTime(snapshot.takenAt)}`;
   const log = reached?.replayed ? `, and ${counted(reached.replayed, 'entry', 'entries')} of the log` : '';
-  return [state, `It uses ${snapshot.path} (${showSize(snapshot.bytes)})${log}`];
+  return [state, `It uses a snapshot of ${showSize(snapshot.bytes)}${taken}${log}`];
 }
