@@ -116,13 +116,35 @@ describe('the guards of drill run restore', function () {
     const { error, said } = await type(confirmed(), 4);
     assert.equal(error?.rule, 'target-in-use', said);
     for (const n of SPARES) assert.ok(await holdsCopy(n));
-    assert.match((await type(drill([], [4]), 2)).error?.message ?? '', /is unfinished/);
+    assert.match((await type(drill(['--identity', 'key.txt'], [4]), 0)).said, /also ran on etcd-5 and etcd-6/);
     for (const n of SPARES) {
       await bed.stopService(n);
       await bed.root(n, 'find "$1" -mindepth 1 -delete', bed.installer.dataDir);
     }
     assert.equal((await type(confirmed('--rto', '1ms'), 10)).data.objectives[0]?.isDefault, undefined);
     await assertClean();
+  });
+
+  it('keeps data that was put in the place of the copy by hand, and cleans up the hosts that are named', async () => {
+    await killWhileChecking();
+    await bed.stopService(6);
+    const replace = 'cd "$1" && mkdir new && cp -a member/snap member/wal new && rm -r member && mv new member';
+    await bed.root(6, replace, bed.installer.dataDir);
+    assert.match((await type(confirmed(), 4)).error?.message ?? '', /there is data on etcd-6 that/);
+    await bed.powerOff(6);
+    const onTwo = drill(['--identity', 'key.txt'], [4, 5]);
+    await type([...onTwo, '--execute', '--confirm', (await type<{ confirm: string }>(onTwo, 0)).data.confirm], 0);
+    await bed.wipe(6);
+    await assertClean();
+  });
+
+  it('cleans up on a host that has no firewall, and says that the cut is not proven', async () => {
+    await bed.root(4, 'cd /usr/sbin && rm -f nft iptables* ip6tables*');
+    const onOne = drill(['--identity', 'key.txt'], [4]);
+    const word = (await type<{ confirm: string }>(onOne, 0)).data.confirm;
+    const { restore } = (await type([...onOne, '--execute', '--confirm', word], 0)).data;
+    assert.deepEqual([restore?.cut?.isProven, restore?.cleanUp.isDone, await holdsCopy(4)], [false, true, false]);
+    await bed.wipe(4);
   });
 
   it('gives way to a real recovery, which the next drill leaves alone', async () => {

@@ -7,6 +7,7 @@ set -e
 rm -rf -- "$root$WORK-replay" "$root/$WORK-replay" "$@"
 for kind in change undo; do
   for work in "$root/$WORK" "$root"/*/"$WORK"-* "$root"/*/*/"$WORK"-*; do
+    [ -d "$work" ] || continue
     [ ! -L "$work" ] || refuse link "$work"
     for kept in "$work/$kind-$run"-*; do
       exists "$kept" || continue
@@ -14,6 +15,11 @@ for kind in change undo; do
       rm -rf -- "$kept"
     done
   done
+done
+for mark in "$root"/*/"$WORK-$run"; do
+  exists "$mark" || continue
+  rm -f -- "$mark"
+  rmdir -- "${mark%/*}" 2>/dev/null || true
 done
 rmdir -- "$root/$WORK" "$root"/*/"$WORK"-* "$root"/*/*/"$WORK"-* 2>/dev/null || true
 [ ! -d "$root" ] || sync "$root"

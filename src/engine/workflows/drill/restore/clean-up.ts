@@ -1,13 +1,13 @@
 // Removes the copy of a restore drill. It needs only what the targets show, so any operator can do it after a kill.
 import { refuseUsedSpares } from '../../../cluster/spares.ts';
-import { PartialError, RefusedError, UsageError } from '../../../errors.ts';
+import { PartialError, UsageError } from '../../../errors.ts';
 import { type CutRecord, parseCutRecord, type RecordedSpare } from '../../../model/cut-record.ts';
 import { showList, showTime } from '../../../model/measure-words.ts';
 import type { Gate } from '../../../operations/change/gate.ts';
 import type { Cut } from '../../../sites/cut/cut.ts';
 import { finishInterruptedChange, journalsOf, setDataAside, undoDataChange } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
-import { purgeChanges } from '../../../sites/data/purge.ts';
+import { hasLostMark, purgeChanges } from '../../../sites/data/purge.ts';
 import { isProductKeyFile } from '../../../sites/data/shape.ts';
 import { undoSettingsChange } from '../../../sites/platforms.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
@@ -25,13 +25,16 @@ export interface CutTargets {
 export interface Remains {
   /** Null if only a part of a cut is left. */
   readonly record: CutRecord | null;
-  /** The servers whose data is proven to be the drill's: they were empty when they were cut off, and still are cut off. */
+  /** The servers of that drill that hold nothing but its copy, or no client data at all. */
   readonly own: readonly { readonly server: HostServer; readonly spare: RecordedSpare }[];
+  /** Its other targets, which were not named, and stay as they are. */
+  readonly unnamed: readonly string[];
 }
 
 const MAY_BE_REAL =
-  'It may be in real use by now, so the drill deletes nothing. To keep it, run recover run on these targets, which ' +
-  'removes what is left of the drill. Otherwise stop the servers, empty their data directories, and repeat this command';
+  'A restore drill has run there, but this data is not proven to be its copy, so nothing is deleted. To keep it, run ' +
+  'recover run on these targets, which removes what is left of the drill. If it is the copy, stop those servers, ' +
+  'empty their data directories, and repeat this command';
 
 /** The id under which the files that a target had before the drill are set aside. */
 export function firstChangeId(runId: string): string {
@@ -40,48 +43,58 @@ export function firstChangeId(runId: string): string {
 
 /**
  * It only reads.
+ * @param uncutRunId The drill of this process, if it could make no cut that would have to stand.
  * @returns Null if the targets show no drill.
  * @throws {RefusedError} `target-in-use`, if there is data that is not proven to be the drill's.
  */
-export async function findRemains({ servers, access, cut }: CutTargets): Promise<Remains | null> {
-  const states = await cut.read(servers);
-  if (!states.some(({ hasRemains }) => hasRemains)) return null;
-  const records = states.map(({ record }) => parseCutRecord(record));
-  const record = records.find((each) => each !== null) ?? null;
-  if (record !== null) refuseOtherTargets(record, servers);
-  const own = servers.flatMap((server) => {
-    const at = states.findIndex(({ host }) => host === server.host.name);
-    const spare = record?.spares.find(({ host }) => host === server.host.name);
-    const isOwn = states[at]?.stands === true && records[at]?.runId === record?.runId;
-    return isOwn && spare?.dataDir === server.data.dataDir ? [{ server, spare }] : [];
-  });
-  const others = servers.filter((server) => !own.some((each) => each.server === server));
-  const [spares] = await Promise.all([
-    examineSpares(others, access),
-    settleAll(own.map(({ server, spare }) => refuseLaterChange(server, spare, record?.runId ?? ''))),
-  ]);
-  const refusal = refuseUsedSpares(spares, `The cut of a restore drill no longer stands there. ${MAY_BE_REAL}`);
+export async function findRemains({ servers, access, cut }: CutTargets, uncutRunId?: string): Promise<Remains | null> {
+  const states = (await cut.read(servers)).filter(({ hasRemains }) => hasRemains);
+  if (states.length === 0) return null;
+  const record = states.map((state) => parseCutRecord(state.record)).find((each) => each !== null) ?? null;
+  const unnamed = (record?.spares ?? [])
+    .map(({ host }) => host)
+    .filter((name) => !servers.some(({ host }) => host.name === name));
+  const found = await settleAll(
+    servers.map(async (server) => {
+      const state = states.find(({ host }) => host === server.host.name);
+      const isRecorded = record !== null && parseCutRecord(state?.record ?? null)?.runId === record.runId;
+      const spare = isRecorded ? findSpare(record, server, unnamed) : undefined;
+      const isHeld = state?.stands === true || record?.runId === uncutRunId;
+      const isCopy = isRecorded && spare !== undefined && isHeld && (await holdsCopy(server, spare, record.runId));
+      return { server, spare, isCopy, hasRemains: state !== undefined };
+    }),
+  );
+  const doubtful = found.filter(({ isCopy }) => !isCopy);
+  const spares = await examineSpares(
+    doubtful.map(({ server }) => server),
+    access,
+  );
+  const withRemains = spares.filter((_, at) => doubtful[at]?.hasRemains);
+  const others = spares.filter((spare) => !withRemains.includes(spare));
+  const refusal = refuseUsedSpares(others) ?? refuseUsedSpares(withRemains, MAY_BE_REAL);
   if (refusal !== null) throw refusal;
-  return { record, own };
+  return { record, unnamed, own: found.flatMap(({ server, spare }) => (spare === undefined ? [] : { server, spare })) };
 }
 
-function refuseOtherTargets({ spares, operator, startedAt }: CutRecord, servers: readonly HostServer[]): void {
-  const names = spares.map(({ host }) => host);
-  if (names.every((name) => servers.some(({ host }) => host.name === name))) return;
+/** Containers share one cut, so they can only be cleaned up together. @throws {UsageError} */
+function findSpare(record: CutRecord, { host, data }: HostServer, unnamed: readonly string[]) {
+  const { spares, operator, startedAt } = record;
+  const spare = spares.find((each) => each.host === host.name);
+  if (spare !== undefined && (unnamed.length === 0 || host.container === undefined))
+    return spare.dataDir === data.dataDir ? spare : undefined;
+  const names = showList(spares.map((each) => each.host));
   throw new UsageError(
-    `the restore drill that ${operator} began at ${showTime(startedAt)} on ${showList(names)} is unfinished`,
-    'Name all of those targets, by these names. The drill then cleans them up first',
+    `the restore drill that ${operator} began at ${showTime(startedAt)} on ${names} is unfinished`,
+    'Name those targets, by these names. The drill then cleans them up first',
   );
 }
 
-/** A release that knows nothing of the cut may have put real data there. */
-async function refuseLaterChange({ host, data }: HostServer, spare: RecordedSpare, runId: string): Promise<void> {
-  const later = (await listData(data)).journals.find(
-    ({ name }) => !spare.journals.includes(name) && !name.includes(`-${runId}-`),
-  );
-  if (later === undefined) return;
-  const reason = `another command has replaced the data on ${host.name} since the restore drill began (${later.name})`;
-  throw new RefusedError('target-in-use', reason, MAY_BE_REAL);
+/** Somebody may have put real data there despite the cut: by hand, or with a release that knows nothing of drills. */
+async function holdsCopy({ data }: HostServer, spare: RecordedSpare, runId: string): Promise<boolean> {
+  const listing = await listData(data);
+  const changes = listing.journals.filter(({ name }) => !spare.journals.includes(name));
+  const areOwn = changes.length > 0 && changes.every(({ name }) => name.includes(`-${runId}-`));
+  return areOwn && !(await hasLostMark(listing, runId));
 }
 
 export async function stopCopy(servers: readonly HostServer[], gate: Gate): Promise<void> {

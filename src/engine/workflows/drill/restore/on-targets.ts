@@ -12,6 +12,8 @@ import { identifyServers } from '../../../operations/observe/probes.ts';
 import { withOperatorChecks } from '../../../operations/rehearse/operator-checks.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { setDataAside } from '../../../sites/data.ts';
+import { listData } from '../../../sites/data/listing.ts';
+import { markCopy } from '../../../sites/data/purge.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { untilAborted } from '../../../system/wait.ts';
@@ -158,7 +160,11 @@ class TargetDrill {
     const { source, signal } = this.request;
     const { servers, access } = await this.findServers();
     const counting = withConnection(access.open(servers), async (cluster) => cluster.contents?.({ timeoutMs: ASK_MS }));
-    const [seen, contents] = await Promise.all([identifyServers(servers, access), unlessFailed(counting)]);
+    // The volume of a running container may be open for reading only.
+    const marking = servers.map(({ data }) =>
+      unlessFailed(listData(data).then((listing) => markCopy(listing, attempt.runId))),
+    );
+    const [seen, contents] = await Promise.all([identifyServers(servers, access), unlessFailed(counting), ...marking]);
     attempt.restore.keys = contents?.keys ?? null;
     attempt.hosts = attempt.hosts.map((row) => {
       const { state, identity } = seen.find(({ name }) => name === row.host) ?? {};
@@ -183,8 +189,9 @@ class TargetDrill {
     if (havePassed) attempt.passedAtMs = attempt.recorder.nowMs();
   }
 
-  private async cleanUp({ recorder, restore }: RestoreAttempt): Promise<void> {
-    const failure = await resultOrError(recorder.phase('clean up', () => this.removeCopy(true)));
+  private async cleanUp({ recorder, restore, runId }: RestoreAttempt): Promise<void> {
+    const hasCut = restore.cut?.isProven === true;
+    const failure = await resultOrError(recorder.phase('clean up', () => this.removeCopy({ runId, hasCut })));
     const names = showList(restore.place.names);
     const detail =
       failure instanceof InspectorError
@@ -194,17 +201,19 @@ class TargetDrill {
     recorder.check(CLEAN_CHECK, restore.cleanUp.isDone, detail);
   }
 
-  /** @param isOwn Set if this command has made the copy, and has held the lock since. */
-  private async removeCopy(isOwn = false): Promise<void> {
+  /** @param own Set if this command has made the copy, and has held the lock since. */
+  private async removeCopy(own?: { readonly runId: string; readonly hasCut: boolean }): Promise<void> {
     const { gate } = this.change;
     this.calls.onRemains(true);
     await gate.confirmLock();
     const targets = await this.findServers();
-    const remains = await findRemains(targets).catch(async (error: unknown) => {
-      // A copy that has lost its cut must not go on running.
-      if (isOwn && error instanceof RefusedError) await stopCopy(targets.servers, gate);
-      throw error;
-    });
+    const remains = await findRemains(targets, own?.hasCut === false ? own.runId : undefined).catch(
+      async (error: unknown) => {
+        // A copy that has lost its cut must not go on running.
+        if (own !== undefined && error instanceof RefusedError) await stopCopy(targets.servers, gate);
+        throw error;
+      },
+    );
     if (remains !== null) await removeRemains(remains, targets, gate, async () => (await this.findServers()).servers);
     this.calls.onRemains(false);
   }

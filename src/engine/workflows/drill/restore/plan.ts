@@ -5,7 +5,7 @@ import { refuseSpares } from '../../../cluster/spares.ts';
 import { type InspectorError, RefusedError } from '../../../errors.ts';
 import type { DrillRestore } from '../../../model/drill-record.ts';
 import { mergeForecasts } from '../../../model/forecast.ts';
-import { asSentence } from '../../../model/measure-words.ts';
+import { asSentence, showList } from '../../../model/measure-words.ts';
 import type { RestorePlan } from '../../../model/restore-plan.ts';
 import { checkCommand } from '../../../operations/steps/check-command.ts';
 import { loadCut } from '../../../sites/platforms.ts';
@@ -53,6 +53,7 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
   const { obstacles, warnings } = mergeForecasts([
     { obstacles: refusals.filter((refusal) => refusal !== null) },
     ofCut,
+    { warnings: describeUnnamed(remains) },
     ...ofChecks,
     { warnings: product.server?.startsSealed === true && request.unsealCommand === undefined ? [HAVE_KEYS] : [] },
   ]);
@@ -81,6 +82,13 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
     obstacles: obstacles.map(({ message, hint }) => ({ message, hint })),
   };
   return { plan, obstacles, spares, remains };
+}
+
+function describeUnnamed(remains: Remains | null): string[] {
+  if (remains === null || remains.unnamed.length === 0) return [];
+  return [
+    `The unfinished drill also ran on ${showList(remains.unnamed)}. Its copy and its cut stay there until a drill names them.`,
+  ];
 }
 
 const HAVE_KEYS =
