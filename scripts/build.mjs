@@ -6,6 +6,7 @@ import process from 'node:process';
 import { Plugin, settings } from '@oclif/core';
 import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
+import { bundledPackages, joinNotices, readPackageNotice } from './notices.mjs';
 import { bundleThread, cacheThread } from './reading-thread.mjs';
 import { bundleSchemaWorker } from './schema-worker.mjs';
 import { inlineShellScripts } from './shell-scripts.mjs';
@@ -81,22 +82,6 @@ async function bundleWhatWorks(shared, commands, outdir) {
   return bundle([...shared, ...whole], outdir);
 }
 
-/** The directories of the packages inside the bundle. */
-function bundledPackages(inputs) {
-  const packages = Object.keys(inputs).map((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file)?.[0]);
-  return [...new Set(packages.filter(Boolean))].sort();
-}
-
-function licences(packages) {
-  const texts = packages.map((directory) => {
-    const { name, version, license } = JSON.parse(fs.readFileSync(path.join(root, directory, 'package.json'), 'utf8'));
-    const file = fs.readdirSync(path.join(root, directory)).find((entry) => /^licen[cs]e/i.test(entry));
-    const text = file === undefined ? license : fs.readFileSync(path.join(root, directory, file), 'utf8');
-    return `${name} ${version}\n\n${text.trim()}\n`;
-  });
-  return texts.join(`\n${'-'.repeat(80)}\n\n`);
-}
-
 const shared = [
   ...['supervise', 'main', 'lab-supervisor'].map((name) => `src/cli/${name}.ts`),
   ...['index', 'testing'].map((name) => `src/engine/library/${name}.ts`),
@@ -110,7 +95,8 @@ try {
   });
   await bundleThread(root, path.join(aside, 'cli'), define);
   const packages = bundledPackages({ ...metafile.inputs, ...schemaWorker.inputs });
-  fs.writeFileSync(path.join(aside, 'licences.txt'), licences(packages));
+  const notices = packages.map((directory) => readPackageNotice(path.join(root, directory)));
+  fs.writeFileSync(path.join(aside, 'licences.txt'), joinNotices(notices));
   fs.writeFileSync(path.join(aside, 'bundled.json'), JSON.stringify(packages));
   fs.rmSync(path.join(root, 'dist'), { recursive: true, force: true });
   fs.renameSync(aside, path.join(root, 'dist'));

@@ -1,5 +1,6 @@
 // Builds build/raft-inspector: one executable for hosts without Node, made of the Node that runs this script, the tool
-// and its native code. It runs on hosts with the same system and processor. `--out FILE` writes it elsewhere.
+// and its native code, with their licence notices. It runs on hosts with the same system and processor. `--out FILE`
+// writes it elsewhere.
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,6 +10,7 @@ import process from 'node:process';
 import vm from 'node:vm';
 import { build } from 'esbuild';
 import { buildId } from './build-id.mjs';
+import { bundledPackages, findNodeLicence, joinNotices, readPackageNotice } from './notices.mjs';
 import { inlineShellScripts } from './shell-scripts.mjs';
 import { bundleSchemaWorker } from './schema-worker.mjs';
 
@@ -33,7 +35,7 @@ const LOADER = `{
 }
 `;
 
-/** Packages with native code find it inside the executable, and the user's modules are imported in another way. */
+/** Packages with native code find it inside the executable, as do the notices. Users' modules are imported differently. */
 const standIns = {
   name: 'stand-ins',
   setup({ onResolve }) {
@@ -41,6 +43,7 @@ const standIns = {
     onResolve({ filter: /^node-gyp-build-optional-packages$/ }, () => stand);
     onResolve({ filter: /^node:module$/ }, ({ importer }) => (importer.endsWith('crc32c.ts') ? stand : undefined));
     onResolve({ filter: /\/system\/import-file\.ts$/ }, () => ({ path: path.join(root, 'src/rescue/import-file.ts') }));
+    onResolve({ filter: /\/frame\/licences\.ts$/ }, () => ({ path: path.join(root, 'src/rescue/licences.ts') }));
   },
 };
 
@@ -55,9 +58,11 @@ function commandLoader() {
 export const __RAFT_INSPECTOR_LOAD_COMMAND__ = (id) => commands[id]();`;
 }
 
+/** Returns the files that went into the bundle. */
 async function bundle(outfile, commandsFile) {
   const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
-  await build({
+  const schemaWorker = await bundleSchemaWorker(root);
+  const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: ['src/rescue/start.ts'],
     outfile,
@@ -69,10 +74,11 @@ async function bundle(outfile, commandsFile) {
     supported: { 'dynamic-import': false },
     keepNames: true,
     minifyWhitespace: true,
-    legalComments: 'none',
+    legalComments: 'none', // the notices are an asset of their own
+    metafile: true,
     external: ['typescript', 'ts-node', 'tsx', 'tsconfig-paths'],
     define: {
-      ...(await bundleSchemaWorker(root)).define,
+      ...schemaWorker.define,
       __RAFT_INSPECTOR_VERSION__: JSON.stringify(version),
       ...inlineShellScripts(root),
       __RAFT_INSPECTOR_BUILD__: JSON.stringify(buildId(root)),
@@ -85,6 +91,18 @@ async function bundle(outfile, commandsFile) {
     banner: { js: '(function (require, __filename) { const module = { exports: {} }, __url = "file://" + __filename;' },
     footer: { js: '})' },
   });
+  return { ...metafile.inputs, ...schemaWorker.inputs };
+}
+
+function collectNotices(inputs, nodeLicence) {
+  // These are inside only as machine code: the first as a module of its own, and the second within that of lmdb.
+  const compiled = ['node_modules/@node-rs/crc32', 'node_modules/node-addon-api'];
+  const packages = [...new Set([...bundledPackages(inputs), ...compiled])];
+  return joinNotices([
+    `raft-inspector\n\n${fs.readFileSync(path.join(root, 'LICENSE'), 'utf8')}`,
+    `Node.js ${process.versions.node}\n\n${nodeLicence}`,
+    ...packages.map((directory) => readPackageNotice(path.join(root, directory))),
+  ]);
 }
 
 /** The file of native code that a package loads on this machine. */
@@ -95,32 +113,49 @@ function nativeFile(name) {
 }
 
 /** What it prints is of interest only when it fails: the injector warns of section names that Node never had. */
-function runNode(...words) {
-  const { status, stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8' });
-  if (status !== 0) throw new Error(`${words.join(' ')} failed\n${stdout}${stderr}`);
+function run(program, ...words) {
+  const { status, stdout, stderr, error } = spawnSync(program, words, { encoding: 'utf8' });
+  if (status !== 0) throw new Error(`${program} ${words.join(' ')} failed\n${error?.message ?? stdout + stderr}`);
 }
 
-// The tool is injected into a copy of the program, so the program has to contain all of Node.
-if (!fs.readFileSync(process.execPath).includes(FUSE)) {
+/** macOS starts no program whose signature is broken. One without an identity is enough. */
+function inject(program, blob) {
+  const isMac = process.platform === 'darwin';
+  const injector = path.join(root, 'node_modules/postject/dist/cli.js');
+  const segment = isMac ? ['--macho-segment-name', 'NODE_SEA'] : [];
+  if (isMac) run('codesign', '--remove-signature', program);
+  run(process.execPath, injector, program, 'NODE_SEA_BLOB', blob, '--sentinel-fuse', FUSE, ...segment);
+  if (isMac) run('codesign', '--sign', '-', program);
+}
+
+function refuseNode(reason) {
   process.stderr.write(
-    `${process.execPath} cannot be made into a single executable. It loads Node from a shared library, or was built ` +
-      'without support for single executables.\nRun this again with a Node from nodejs.org, or with the one in the ' +
-      'npm registry: npx --package node@22 -- npm run rescue\n',
+    `${process.execPath} cannot be made into a single executable. ${reason}\n` +
+      'Run this again with a Node from nodejs.org, or use npm run release, which downloads a suitable one.\n',
   );
   process.exit(2);
 }
+
+// The tool is injected into a copy of the program, so the program has to contain all of Node.
+if (!fs.readFileSync(process.execPath).includes(FUSE))
+  refuseNode('It loads Node from a shared library, or was built without support for single executables.');
+const nodeLicence = findNodeLicence(process.execPath);
+if (nodeLicence === undefined)
+  refuseNode('It was installed without its LICENSE file, which the executable must carry.');
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-rescue-'));
 try {
   const inside = (name) => path.join(directory, name);
   fs.writeFileSync(inside('commands.js'), commandLoader());
-  await bundle(inside('tool.js'), inside('commands.js'));
+  const inputs = await bundle(inside('tool.js'), inside('commands.js'));
+  fs.writeFileSync(inside('licences.txt'), collectNotices(inputs, nodeLicence));
   fs.writeFileSync(inside('loader.js'), LOADER);
   fs.writeFileSync(inside('tool.cache'), new vm.Script(fs.readFileSync(inside('tool.js'), 'utf8')).createCachedData());
   const assets = {
     'loader.js': inside('loader.js'),
     'tool.js': inside('tool.js'),
     'tool.cache': inside('tool.cache'),
+    'licences.txt': inside('licences.txt'),
     'package.json': path.join(root, 'package.json'),
     'oclif.manifest.json': path.join(root, 'oclif.manifest.json'),
     'lmdb.node': nativeFile('lmdb'),
@@ -128,12 +163,11 @@ try {
   };
   const config = { main: inside('loader.js'), output: inside('blob'), disableExperimentalSEAWarning: true, assets };
   fs.writeFileSync(inside('sea.json'), JSON.stringify(config));
-  runNode('--experimental-sea-config', inside('sea.json'));
+  run(process.execPath, '--experimental-sea-config', inside('sea.json'));
   fs.mkdirSync(path.dirname(out), { recursive: true });
   fs.copyFileSync(process.execPath, `${out}.new`);
-  const injector = path.join(root, 'node_modules/postject/dist/cli.js');
-  runNode(injector, `${out}.new`, 'NODE_SEA_BLOB', inside('blob'), '--sentinel-fuse', FUSE);
   fs.chmodSync(`${out}.new`, 0o755);
+  inject(`${out}.new`, inside('blob'));
   fs.renameSync(`${out}.new`, out);
 } finally {
   fs.rmSync(directory, { recursive: true, force: true });

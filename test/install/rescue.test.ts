@@ -82,6 +82,17 @@ describe('the executable for hosts without Node', function () {
 
   it('loads every command', () => assertLoadsEveryCommand((words) => run(rescue, words)));
 
+  it('prints the notices of Node, of its packages and of its native code', () => {
+    const { code, stdout } = run(rescue, ['version', '--licences']);
+    assert.equal(code, 0);
+    const packages = ['zod', '@oclif/core', 'lmdb', 'msgpackr', '@node-rs/crc32'].map((name) => `\n${name} `);
+    const texts = ['The raft-inspector authors', 'Node.js is licensed', 'The OpenLDAP Public License', 'Yann Collet'];
+    assert.deepEqual(
+      [...packages, ...texts].filter((text) => !stdout.includes(text)),
+      [],
+    );
+  });
+
   it('finds a fault in a log', () => {
     fs.writeFileSync(path.join(directory, 'etcd.log'), 'walpb: crc mismatch\n');
     const { code, stdout, stderr } = run(rescue, ['doctor', '--log', 'etcd.log', '--json']);

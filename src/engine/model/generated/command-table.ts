@@ -80,7 +80,7 @@ export interface CommandTable<Arg> {
   'upgrade plan': { args: readonly []; switches: 'require-recorded-age'; options: 'to' | 'hook-prepare' | 'hook-restart' | 'check' | 'soak' | 'snapshot' | 'output' | 'o' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'container' | 'statefulset' | 'context' | 'kubeconfig' | 'helper-image' | 'from' | 'service-stop' | 'service-start' };
   'upgrade run': { args: readonly [Arg?]; switches: 'require-recorded-age' | 'skip-rehearsal' | 'step' | 'execute'; options: 'to' | 'hook-prepare' | 'hook-restart' | 'check' | 'soak' | 'snapshot' | 'output' | 'o' | 'members' | 'restart-timeout' | 'time-limit' | 'unseal-command' | 'confirm' | 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'container' | 'statefulset' | 'context' | 'kubeconfig' | 'helper-image' | 'from' | 'service-stop' | 'service-start' };
   'upgrade status': { args: readonly [Arg?]; switches: never; options: 'endpoint' | 'profile' | 'lab' | 'cluster-kind' | 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file' | 'host' | 'container' | 'statefulset' | 'context' | 'kubeconfig' | 'helper-image' | 'from' | 'service-stop' | 'service-start' };
-  'version': { args: readonly []; switches: never; options: never };
+  'version': { args: readonly []; switches: 'licences'; options: never };
 }
 
 export type Topic = 'bench' | 'drill' | 'inspect' | 'kv' | 'lab' | 'leader' | 'member' | 'node' | 'recover' | 'runbook' | 'snapshot' | 'upgrade';
