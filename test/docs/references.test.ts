@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
+import { findOtherVersions } from '../../scripts/release/versions.mjs';
 
 /** What docs and comments point at has to be in this repository: files, headings, npm scripts and commands. */
 const root = path.resolve(import.meta.dirname, '..', '..');
@@ -107,17 +108,7 @@ describe('references', () => {
     assert.deepEqual(lost, []);
   });
 
-  it('to this release give the version of the package', () => {
-    const { version } = JSON.parse(read('package.json')) as { version: string };
-    const places = {
-      'package-lock.json': /"version": "(.+)"/,
-      'CHANGELOG.md': /^## (\d.+)/m,
-      'deploy/helm/raft-protect/Chart.yaml': /^appVersion: (.+)/m,
-      'deploy/kubernetes/statefulset.yaml': /image: raft-inspector:(.+)/,
-      'docs/guide/1-install.md': /raft-inspector-(\d.+)\.tgz/,
-    };
-    for (const [file, pattern] of Object.entries(places)) assert.equal(pattern.exec(read(file))?.[1], version, file);
-  });
+  it('to this release give the version of the package', () => assert.deepEqual(findOtherVersions(root), []));
 
   it('name npm scripts and commands that exist', () => {
     const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };

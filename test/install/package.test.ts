@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { isBuiltin } from 'node:module';
 import path from 'node:path';
-import { ensureBuilt, ROOT, runNode } from '../helpers/cli.ts';
+import { ensureBuilt, ROOT, runCli, runNode } from '../helpers/cli.ts';
 
 interface PackageJson {
   man: string[];
@@ -29,7 +29,7 @@ describe('the npm package', function () {
     files = Object.values(answer).flatMap((value) => value.files.map((file) => file.path));
   });
 
-  it('has every man page, and npm links them', () => {
+  it('has every man page, and lists them for npm', () => {
     const pages = fs.readdirSync(path.join(ROOT, 'man')).map((name) => `man/${name}`);
     assert.deepEqual(pjson.man.toSorted(), pages.toSorted());
     assert.deepEqual(
@@ -38,10 +38,14 @@ describe('the npm package', function () {
     );
   });
 
-  it('has the licences of the packages inside the bundle', () => {
+  it('has the licence of each package inside the bundle as a text, and prints them', () => {
     const licences = fs.readFileSync(path.join(ROOT, 'dist/licences.txt'), 'utf8');
     for (const name of ['@oclif/core', '@grpc/grpc-js', 'zod', 'inquirer'])
       assert.match(licences, new RegExp(`^${name} \\d`, 'm'));
+    const notices = licences.split(/^-{80}\n\n(?=\S+ \d)/m);
+    const withoutTerms = notices.filter((notice) => !/warrant/i.test(notice));
+    assert.deepEqual(withoutTerms, []);
+    assert.ok(runCli(['version', '--licences']).stdout.endsWith(licences));
   });
 
   it('has every shell script inside the bundle', () => {
@@ -59,14 +63,26 @@ describe('the npm package', function () {
     );
   });
 
-  it('has nothing that only contributors need', () => {
+  it('has no sources, tests or fixtures', () => {
     const known =
-      /^(bin|dist|deploy|types|man|drills|docs|examples)\/|^(package\.json|oclif\.manifest\.json|README\.md|CHANGELOG\.md|LICENSE)$/;
-    const internal = /^docs\/(decisions\/|simulator|planted-bugs)/;
+      /^(bin|dist|deploy|types|man|drills|docs|examples)\/|\.md$|^(package\.json|oclif\.manifest\.json|LICENSE)$/;
     assert.deepEqual(
-      files.filter((file) => !known.test(file) || internal.test(file)),
+      files.filter((file) => !known.test(file) && file !== 'test/tiers.txt'),
       [],
     );
+  });
+
+  it('has every file that its pages link to', () => {
+    const isPacked = (target: string): boolean => files.some((file) => `${file}/`.startsWith(path.join(target, '/')));
+    const lost = files
+      .filter((page) => page.endsWith('.md'))
+      .flatMap((page) => {
+        const text = fs.readFileSync(path.join(ROOT, page), 'utf8').replace(/^```.*?^```/gms, '');
+        return [...text.matchAll(/\]\((?!https?:)([^)#\s]+)/g)]
+          .filter(([, target = '']) => !isPacked(path.join(path.dirname(page), target)))
+          .map(([, target]) => `${page}: ${target}`);
+      });
+    assert.deepEqual(lost, []);
   });
 
   it('loads no package that it does not install', () => {

@@ -1,0 +1,1 @@
+export function findOtherVersions(root: string): string[];
