@@ -1,0 +1,3 @@
+import { describeRestoreDrill } from './restore-drill-product.ts';
+
+describeRestoreDrill('etcd', 'short');
