@@ -217,7 +217,7 @@ function answer(
     findings,
     findingsDecide: false,
     exits: [history.drillExitCode(record), ...(isClean ? [] : [EXIT.partial])],
-    next: [record.verdict === 'could-not-run' || !isClean ? repeat : openReport],
+    next: [isClean ? openReport : repeat],
     screen: (style) => [
       ...drillScreen(record, history.runsBefore(record, past.records), style),
       ...findingLines(findings, style),

@@ -176,4 +176,28 @@ describe('the guards of drill run restore', function () {
     assert.deepEqual(await bed.readAll(4), {});
     for (const n of SPARES) assert.equal(await holdsCopy(n), false);
   });
+
+  /** Runs the command that the preview of `recover run` prints, and returns the situation. */
+  async function recoverOverDrill(hosts: number[]): Promise<string> {
+    for (const n of SPARES) await bed.wipe(n);
+    await killWhileChecking();
+    if (hosts.includes(3)) await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
+    const recover = ['recover', 'run', ...bed.hostFlags(hosts)];
+    const { data } = await type<{ confirm: string; situation: string }>(recover, 0);
+    await type([...recover, '--execute'], 2);
+    await type([...recover, '--execute', '--confirm', data.confirm], 0);
+    await bed.waitHealthy(hosts);
+    return data.situation;
+  }
+
+  it('leaves its copy to a real recovery that has no other data', async () => {
+    assert.equal(await recoverOverDrill(SPARES), 'start');
+    assert.deepEqual(await bed.readAll(5), { ...keys, 'by-a-check': '1' });
+  });
+
+  it('counts as no data beside a survivor of production', async () => {
+    await bed.put('after', 'the backup');
+    assert.equal(await recoverOverDrill([3, 4, 5]), 'recover');
+    assert.deepEqual(await bed.readAll(5), { ...keys, after: 'the backup' });
+  });
 });

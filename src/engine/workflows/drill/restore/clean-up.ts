@@ -7,7 +7,7 @@ import type { Gate } from '../../../operations/change/gate.ts';
 import type { Cut } from '../../../sites/cut/cut.ts';
 import { finishInterruptedChange, journalsOf, setDataAside, undoDataChange } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
-import { hasLostMark, purgeChanges } from '../../../sites/data/purge.ts';
+import { holdsCopy, purgeChanges } from '../../../sites/data/drill-copy.ts';
 import { isProductKeyFile } from '../../../sites/data/shape.ts';
 import { undoSettingsChange } from '../../../sites/platforms.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
@@ -60,7 +60,8 @@ export async function findRemains({ servers, access, cut }: CutTargets, uncutRun
       const isRecorded = record !== null && parseCutRecord(state?.record ?? null)?.runId === record.runId;
       const spare = isRecorded ? findSpare(record, server, unnamed) : undefined;
       const isHeld = state?.stands === true || record?.runId === uncutRunId;
-      const isCopy = isRecorded && spare !== undefined && isHeld && (await holdsCopy(server, spare, record.runId));
+      const isCopy =
+        isRecorded && spare !== undefined && isHeld && (await holdsCopy(server.data, record.runId, spare.journals));
       return { server, spare, isCopy, hasRemains: state !== undefined };
     }),
   );
@@ -87,14 +88,6 @@ function findSpare(record: CutRecord, { host, data }: HostServer, unnamed: reado
     `the restore drill that ${operator} began at ${showTime(startedAt)} on ${names} is unfinished`,
     'Name those targets, by these names. The drill then cleans them up first',
   );
-}
-
-/** Somebody may have put real data there despite the cut: by hand, or with a release that knows nothing of drills. */
-async function holdsCopy({ data }: HostServer, spare: RecordedSpare, runId: string): Promise<boolean> {
-  const listing = await listData(data);
-  const changes = listing.journals.filter(({ name }) => !spare.journals.includes(name));
-  const areOwn = changes.length > 0 && changes.every(({ name }) => name.includes(`-${runId}-`));
-  return areOwn && !(await hasLostMark(listing, runId));
 }
 
 export async function stopCopy(servers: readonly HostServer[], gate: Gate): Promise<void> {

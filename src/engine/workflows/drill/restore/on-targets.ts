@@ -13,7 +13,7 @@ import { withOperatorChecks } from '../../../operations/rehearse/operator-checks
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { setDataAside } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
-import { markCopy } from '../../../sites/data/purge.ts';
+import { markCopy } from '../../../sites/data/drill-copy.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { untilAborted } from '../../../system/wait.ts';
@@ -116,7 +116,7 @@ class TargetDrill {
     this.calls.onRemains(true);
     await cut.impose(servers, request, JSON.stringify(record));
     const { isProven, detail, exceptions } = await cut.probe(servers, request);
-    restore.cut = { isProven, detail, allowed: [...showAllowed(request), ...exceptions] };
+    restore.cut = { isProven, detail, allowed: isProven ? [...new Set([...showAllowed(request), ...exceptions])] : [] };
     recorder.check(CUT_CHECK, isProven || null, detail);
     const refusal = isProven ? null : refuseOpenCut(servers, request, detail);
     if (refusal !== null) throw refusal;

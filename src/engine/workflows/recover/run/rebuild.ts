@@ -65,16 +65,13 @@ interface Confirmed {
   readonly course: Course;
   /** The ranking that the operator confirmed, unless an interrupted rebuild is continued. */
   readonly pick: HostsPick | null;
-  /** Is called when the source has its new data, before its server starts. */
-  readonly beforeStart?: (() => Promise<void>) | null;
 }
 
 /**
  * Makes a verified cluster of one on the source, from its own data or from a snapshot. It continues an interrupted
  * rebuild. The data of the other hosts is not touched, and their servers are left stopped.
  */
-export async function rebuildCluster(steps: Steps, confirmed: Confirmed, source: SurveyedHost) {
-  const { survey, course, pick, beforeStart } = confirmed;
+export async function rebuildCluster(steps: Steps, { survey, course, pick }: Confirmed, source: SurveyedHost) {
   const { journal } = steps;
   const begun = journal.rebuild?.stage === 'verified' ? null : journal.rebuild;
   const isInstalled = begun?.stage === 'rebuilt';
@@ -97,11 +94,7 @@ export async function rebuildCluster(steps: Steps, confirmed: Confirmed, source:
       return { ...prepared, plan, isBegun: begun !== null };
     },
     install: (data) => install(steps, source, data),
-    async start(data) {
-      await beforeStart?.();
-      await blockOldVoters(steps, course);
-      await start(steps, source, data);
-    },
+    start: (data) => blockOldVoters(steps, course).then(() => start(steps, source, data)),
     verify: (data) => verify(steps, source, data),
   });
 }

@@ -137,7 +137,8 @@ class Run {
         try {
           if (first.course.conflict !== null) throw first.course.conflict;
           if (!hasWork) return withPodStates(withoutChange(first), first.survey, pods);
-          return await this.execute(isFinal ? first : await this.assessAgain(first));
+          const final = isFinal ? first : await this.assessAgain(first, await this.lockReachable(first.survey.missing));
+          return await (this.leftDrill.clear === null ? this.execute(final) : this.executeAfterDrill(final));
         } finally {
           await this.release();
         }
@@ -176,14 +177,14 @@ class Run {
 
   private async assess(missing: readonly HostError[]): Promise<Assessment> {
     const { options } = this;
-    const survey = await surveyHosts(options, missing, {
+    const seen = await surveyHosts(options, missing, {
       meanwhile: (host) => readAhead(host, this.runCase, options),
       isRebuilt: async (hosts) => {
-        const servers = hosts.map(({ server }) => server);
-        [this.leftDrill] = await Promise.all([findLeftDrill(servers, options), this.followRecord(hosts)]);
+        [this.leftDrill] = await Promise.all([findLeftDrill(hosts, options), this.followRecord(hosts)]);
         return this.runCase.journal.rebuild !== null;
       },
     });
+    const survey = { ...seen, hosts: seen.hosts.map(this.leftDrill.afterwards) };
     const isLocked = this.change !== null;
     const [chosen, others] = await Promise.all([
       this.choose(survey),
@@ -249,8 +250,7 @@ class Run {
     }
     refuseOtherTarget(this.runCase.journal, options);
     refuseOtherSnapshot(this.runCase.journal, backup.snapshot, options.repo);
-    const replace = [...new Set([...(options.replace ?? []), ...this.leftDrill.replaced])];
-    const chosen = await chooseCourse({ survey, runCase: this.runCase, options: { ...options, replace }, ...backup });
+    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
     const { journal } = this.runCase;
     const isLeft = wasFinishedByOthers(journal, chosen.course)
       ? this.closeCase()
@@ -287,8 +287,8 @@ class Run {
   }
 
   /** Anything may have happened while the operator read the preview, including another operator's run. */
-  private async assessAgain(first: Assessment): Promise<Assessment> {
-    const now = await this.assess(await this.lockReachable(first.survey.missing));
+  private async assessAgain(first: Assessment, missing: readonly HostError[]): Promise<Assessment> {
+    const now = await this.assess(missing);
     const outline = ({ preview, course }: Assessment): string =>
       JSON.stringify([
         preview.situation,
@@ -301,6 +301,14 @@ class Run {
       ]);
     if (outline(now) === outline(first)) return now;
     throw hostsChanged(now.course);
+  }
+
+  /** Behind the cut of a drill, no host could see whether its join settings lead to another cluster. */
+  private async executeAfterDrill(first: Assessment): Promise<RunReport> {
+    if (first.forecast.obstacles[0] !== undefined) throw first.forecast.obstacles[0];
+    for (const notice of this.leftDrill.notices) this.notices.add(notice);
+    await this.leftDrill.clear?.((this.change as Change).gate);
+    return { ...(await this.execute(await this.assessAgain(first, first.survey.missing))), changed: true };
   }
 
   private async execute({ survey, course, pick, forecast, preview, checkJoins }: Assessment): Promise<RunReport> {
@@ -335,9 +343,7 @@ class Run {
     const steps = new Steps(runCase, options, change.gate, checkJoins, () => record.write());
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
-      const { clear } = this.leftDrill;
-      if (source !== undefined) await rebuildCluster(steps, { survey, course, pick, beforeStart: clear }, source);
-      else await clear?.();
+      if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
       const health = await growCluster(steps, course);
       const [pods, returned] = await Promise.all([awaitReadyPods(survey, true), describeReturnedVoters(course)]);
       const state = judgeOutcome(health, preview.voters.wanted);
@@ -349,7 +355,7 @@ class Run {
       const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
       const report = { ...incident, risks: [...returned, ...incident.risks] };
       await keepReport(report, options.tool);
-      return { ...report, changed: clear !== null || course.hosts.some(({ action }) => action !== 'keep') };
+      return { ...report, changed: course.hosts.some(({ action }) => action !== 'keep') };
     } catch (error) {
       this.serversNow = await observeServers(course);
       await record.end(true).catch(() => {});

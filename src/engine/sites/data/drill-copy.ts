@@ -1,8 +1,8 @@
-// The only deletion of a member's data, which is for the copy of a restore drill.
+// Recognises and deletes the copy of a restore drill. No other data of a member is ever deleted.
 import { shellScript } from '../../system/shell-script.ts';
 import { scriptError } from './call.ts';
-import type { Listing } from './listing.ts';
-import { isMainFile } from './shape.ts';
+import { listData, type Listing } from './listing.ts';
+import { type HostData, isMainFile } from './shape.ts';
 
 /** Marks the directories that hold the databases now as those of a drill. The server may be running. */
 export async function markCopy({ data, files }: Listing, runId: string): Promise<void> {
@@ -11,12 +11,19 @@ export async function markCopy({ data, files }: Listing, runId: string): Promise
   if (directories.length > 0) await runMarks(data, runId, directories);
 }
 
-/** Whether a directory that was marked has been replaced since. */
-export async function hasLostMark({ data }: Listing, runId: string): Promise<boolean> {
-  return (await runMarks(data, runId, [])) !== '';
+/**
+ * Whether a drill has put the data there. Somebody may have replaced it despite the cut: by hand, or with a release that
+ * knows nothing of drills.
+ * @param earlier The names of the journals from before the drill.
+ */
+export async function holdsCopy(data: HostData, runId: string, earlier: readonly string[]): Promise<boolean> {
+  const listing = await listData(data);
+  const changes = listing.journals.filter(({ name }) => !earlier.includes(name));
+  const areOwn = changes.length > 0 && changes.every(({ name }) => name.includes(`-${runId}-`));
+  return areOwn && (await runMarks(listing.data, runId, [])) === '';
 }
 
-async function runMarks(data: Listing['data'], runId: string, directories: readonly string[]): Promise<string> {
+async function runMarks(data: HostData, runId: string, directories: readonly string[]): Promise<string> {
   const result = await data.host.run(shellScript('sites/data/shell/mark-copy.sh'), [
     data.dataDir,
     runId,
