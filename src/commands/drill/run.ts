@@ -74,7 +74,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
     'drills/quorum-loss.yaml --seed 4711 -o results',
     'failover --endpoint stage-1:2379 --hook-stop ./stop.sh --hook-start ./start.sh # This has no preview',
   ];
-  static override commonFlags = ['repo', 'host', 'check', 'execute', 'engine', 'output'];
+  static override commonFlags = ['repo', 'host', 'execute', 'engine', 'output'];
   static override controlsServices = true;
   static override args = {
     scenario: Args.string({
