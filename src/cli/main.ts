@@ -1,12 +1,11 @@
 import { fileURLToPath } from 'node:url';
 import { type Command, Config, type Interfaces, settings, Plugin } from '@oclif/core';
-import { UsageError } from '../engine/errors.ts';
-import { type Asked, type Catalogue, readCommandLine, wordsBeforeData } from './frame/command-line.ts';
+import { type Asked, type Catalogue, readCommandLine, withoutHelp, wordsBeforeData } from './frame/command-line.ts';
 import { presentFailure, type Run, toFailure } from './frame/failure.ts';
 import { globalFlags } from './flags/common.ts';
 import { manner } from './frame/output-options.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './frame/output.ts';
-import { helpCommand, PROGRAM } from '../engine/model/command.ts';
+import { withoutSecrets } from './frame/hide-secrets.ts';
 import { noteCommandLine } from './frame/typed-command.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */
@@ -26,7 +25,11 @@ export async function main(words: string[], root: URL, carried?: BundledCommands
     const config = await Config.load({ root: fileURLToPath(root), userPlugins: false, devPlugins: false, ...carried });
     run = { ...run, version: config.version };
     const { asked, isHelp } = readCommandLine(words, buildCatalogue(config.commands));
-    refuseUnknown(asked);
+    const problem = findProblem(asked);
+    if (problem !== null) {
+      const { explainUnknown } = await import('./hints/explain.ts');
+      throw explainUnknown(problem, isHelp ? withoutHelp(words) : words, config.commands, isHelp ? 'help' : 'run');
+    }
     if (asked.kind === 'command') run = { ...run, command: asked.id.replaceAll(':', ' ') };
     if (asked.kind === 'command' && !isHelp) {
       await config.runCommand(asked.id, asked.argv);
@@ -51,19 +54,12 @@ function buildCatalogue(commands: readonly Command.Loadable[]): Catalogue {
   return { ids: commands.map(({ id }) => id), flags };
 }
 
-/** @throws {UsageError} If there is no such command. The hint names the closest one. */
-function refuseUnknown(asked: Asked): asserts asked is Exclude<Asked, { kind: 'unknown' }> {
-  const next = [helpCommand()];
-  const hint = 'See the list of commands';
+/** Null if the line names a command or a page of the help. */
+function findProblem(asked: Asked): string | null {
+  if (asked.kind === 'unknown')
+    return `"${withoutSecrets(asked.words.split(' ')).join(' ')}" is not a command of this version`;
   const stray = asked.kind === 'root' ? asked.flags.find((flag) => !isGlobal(flag)) : undefined;
-  if (stray !== undefined) throw new UsageError(`no command given, only ${stray}`, hint, { next });
-  if (asked.kind !== 'unknown') return;
-  const { words, suggestion } = asked;
-  throw new UsageError(
-    `"${words}" is not a command of this version`,
-    suggestion === undefined ? hint : `Did you mean: ${PROGRAM} ${suggestion}`,
-    { next },
-  );
+  return stray === undefined ? null : `no command given, only ${stray.split('=')[0]}`;
 }
 
 function isGlobal(flag: string): boolean {

@@ -7,6 +7,8 @@ import { ensureBuilt, ROOT, runCli, runJson } from '../helpers/cli.ts';
 const RENAMED = [
   ['drill/run', 'output', 'out', 'results'],
   ['drill/init', 'cluster-kind', 'engine', 'consul'],
+  ['drill/init', 'cluster-kind', 'product', 'consul'],
+  ['doctor/index', 'cluster-kind', 'product', 'vault'],
   ['lab/up', 'members', 'nodes', '5'],
   ['lab/up', 'machine', 'sm', 'jobs'],
   ['node/init', 'machine', 'sm', 'jobs'],

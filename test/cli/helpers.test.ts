@@ -188,7 +188,7 @@ describe('command lines', () => {
     flags: { '--json': false, '--format': true, '--endpoint': true, '--execute': false },
   };
   const command = (id: string, ...argv: string[]): unknown => ({ kind: 'command', id, argv });
-  const unknown = (words: string, suggestion?: string): unknown => ({ kind: 'unknown', words, suggestion });
+  const unknown = (words: string): unknown => ({ kind: 'unknown', words });
   const cases: [string[], unknown][] = [
     [[], { kind: 'root', flags: [] }],
     [['--nonsense'], { kind: 'root', flags: ['--nonsense'] }],
@@ -203,9 +203,9 @@ describe('command lines', () => {
     [['--version', '--json'], command('version', '--json')],
     [['./n1', '--json'], command('inspect:member', './n1', '--json')],
     [['srv.tgz'], command('inspect:member', 'srv.tgz')],
-    [['pick', 'a'], unknown('pick', 'recover pick')],
-    [['recover', 'pikc'], unknown('recover pikc', 'recover pick')],
-    [['inspekt', 'log'], unknown('inspekt', 'inspect log')],
+    [['pick', 'a'], unknown('pick')],
+    [['recover', 'pikc'], unknown('recover pikc')],
+    [['inspekt', 'log'], unknown('inspekt')],
     [['upgrade', 'plan'], unknown('upgrade')],
   ];
   for (const [words, expected] of cases)
@@ -218,7 +218,7 @@ describe('command lines', () => {
     assert.equal(readCommandLine(['version', '--', '--help'], catalogue).isHelp, false);
   });
   it('measures slips', () =>
-    assert.deepEqual([editDistance('pick', 'pick'), editDistance('pikc', 'pick'), editDistance('', 'ab')], [0, 2, 2]));
+    assert.deepEqual([editDistance('pick', 'pick'), editDistance('pikc', 'pick'), editDistance('', 'ab')], [0, 1, 2]));
   it('reads how to talk from the raw words, and only before --', () => {
     assert.equal(manner(['--format=ndjson']).format, 'ndjson');
     assert.equal(manner(['--format', 'yaml', '--quiet']).quiet, true);

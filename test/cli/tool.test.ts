@@ -168,8 +168,8 @@ describe('the tool as shipped', function () {
       assert.deepEqual([ran.code, ran.stdout], [2, '']);
       return ran.stderr;
     };
-    assert.match(wrong(['recover', 'pick', 'n1', '--explian']), /Did you mean --explain\?\n.*recover pick --help/);
-    assert.match(wrong(['--endpoints', '127.0.0.1:1', 'member', 'list']), /--endpoint\?\n.*member list --help/);
+    assert.match(wrong(['recover', 'pick', 'n1', '--explian']), /--explain\?\n.*recover pick n1 --explain\n.*--help/);
+    assert.match(wrong(['--endpoints', '127.0.0.1:1', 'member', 'list']), /--endpoint\?\n.*list --endpoint 127/);
     assert.match(wrong(['--nonsense']), /--nonsense/);
     assert.match(wrong(['frobnicate', 'engine']), /"frobnicate" is not a command of this version/);
   });

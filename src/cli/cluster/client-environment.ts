@@ -8,7 +8,7 @@ import { UsageError, UnreadableError, InspectorError } from '../../engine/errors
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { orElse } from '../../engine/system/or-else.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
-import { readCredentialFile } from '../../engine/system/text-file.ts';
+import { readTokenText } from '../../engine/system/text-file.ts';
 import { showWarning } from '../frame/output-options.ts';
 
 const MAX_BYTES = 1024 * 1024;
@@ -47,20 +47,56 @@ export function authorityOf({ cacert, caText }: ClientEnvironment): string | nul
  * @throws {UnreadableError} When a file cannot be read, or holds more than a token.
  */
 export function readToken(file: string | undefined, client: ClientEnvironment | null): string | null {
-  if (file !== undefined) return readTokenFile(file);
+  if (file !== undefined) return readTokenFile(file) ?? warnOfEmpty(file);
   if (client === null) return null;
   const { tokenFile, token, loginFile } = client;
-  const given = (tokenFile === null ? null : readTokenFile(tokenFile)) ?? token?.trim();
-  return given ?? (loginFile !== null && fs.existsSync(loginFile) ? readTokenFile(loginFile) : null);
+  const given =
+    (tokenFile === null ? null : readTokenFile(tokenFile)) ?? checkVariable(token?.trim(), client.tokenName);
+  const found = given ?? (loginFile !== null && fs.existsSync(loginFile) ? readTokenFile(loginFile) : null);
+  return found ?? (tokenFile === null ? null : warnOfEmpty(tokenFile));
 }
 
 function readTokenFile(file: string): string | null {
-  const token = readCredentialFile(file, MAX_BYTES).trim();
-  if (/[^ -~]/.test(token)) throw new UnreadableError(file, 'has to hold the token and nothing else');
+  const token = readTokenText(file, MAX_BYTES).trim();
+  if (/[^ -~]/.test(token)) throw notOnlyToken(file, token);
   return token || null;
 }
 
+const warned = new Set<string>();
+
+/** It is no error, because a cluster may need no token. */
+function warnOfEmpty(file: string): null {
+  if (!warned.has(file)) showWarning(`no token is sent: ${file} is empty`);
+  warned.add(file);
+  return null;
+}
+
+const COPY_AGAIN = 'Copy the token again, as plain text';
+
+function notOnlyToken(file: string, text: string): UnreadableError {
+  const problem = describeOddCharacter(text);
+  const rule = 'has to hold the token and nothing else';
+  return new UnreadableError(file, problem === null ? rule : `${rule}, but it has ${problem}`, COPY_AGAIN);
+}
+
+/** @throws {UsageError} If the token of a variable has a character that is invisible, or that no request can carry. */
+function checkVariable(token: string | undefined, name: string): string | undefined {
+  const problem = describeOddCharacter(token ?? '');
+  if (problem === null) return token;
+  throw new UsageError(`the token in ${name} has ${problem}`, COPY_AGAIN);
+}
+
+function describeOddCharacter(token: string): string | null {
+  const found = /[^ -~\u00a1-\u00ac\u00ae-\u00ff]/u.exec(token);
+  if (found === null) return null;
+  const [character] = found;
+  if (/[\r\n]/.test(character)) return `a line break at position ${found.index + 1}`;
+  const code = (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0');
+  return `the ${/[\p{C}\p{Z}]/u.test(character) ? 'invisible ' : ''}character U+${code} at position ${found.index + 1}`;
+}
+
 const MAX_TOKEN_BYTES = 8192;
+const OWN_TOKEN = 'RAFT_INSPECTOR_TOKEN';
 
 /**
  * Returns a function that reads the token file for every call, so that a watch or an upgrade can outlive a token. A
@@ -68,7 +104,7 @@ const MAX_TOKEN_BYTES = 8192;
  * none.
  */
 export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv): () => string | undefined {
-  if (file === undefined) return () => env['RAFT_INSPECTOR_TOKEN'] || undefined;
+  if (file === undefined) return () => checkVariable(env[OWN_TOKEN]?.trim(), OWN_TOKEN) || undefined;
   let token: string | undefined;
   let isFirst = true;
   return () => {
@@ -85,8 +121,9 @@ export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv)
 }
 
 function readBearerToken(file: string): string {
-  const token = /^(?:Bearer +)?([!-~]+)$/.exec(readCredentialFile(file, MAX_TOKEN_BYTES).trim())?.[1];
-  if (token === undefined) throw new UnreadableError(file, 'has to hold the token and nothing else');
+  const text = readTokenText(file, MAX_TOKEN_BYTES).trim();
+  const token = /^(?:Bearer +)?([!-~]+)$/.exec(text)?.[1];
+  if (token === undefined) throw text === '' ? new UnreadableError(file, 'is empty') : notOnlyToken(file, text);
   return token;
 }
 
@@ -109,6 +146,7 @@ export function clientEnvironment(kind: ClusterKind, env: NodeJS.ProcessEnv) {
     cert: read(names.cert),
     key: read(names.key),
     token: read(names.token),
+    tokenName: names.token ?? '',
     tokenFile: read(names.tokenFile),
     loginFile:
       login === undefined

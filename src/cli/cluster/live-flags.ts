@@ -51,6 +51,7 @@ export const liveFlags = {
   lab: engineFlag('<dir>', 'Use the practice cluster in this directory', 'It needs no endpoints or certificates'),
   'cluster-kind': Flags.string({
     helpGroup: 'CLUSTER',
+    aliases: ['product'],
     options: CLUSTER_KINDS,
     summary: 'Product that the cluster runs (default: detected)',
   }),

@@ -1,4 +1,7 @@
 // What `doctor --repo` and `snapshot list --repo` say about the protection of a cluster.
+import path from 'node:path';
+import { findObjectStoreScheme } from '../../engine/model/repository-location.ts';
+import { pathExists } from '../../engine/system/permission.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { command } from '../../engine/model/command.ts';
 import { checkStatus, type DoctorCheck, overallState, wrong } from '../../engine/model/doctor-check.ts';
@@ -31,7 +34,8 @@ export async function examineRepository(repo: string, cluster?: ExaminedCluster)
   const catalog = await readCatalog(store);
   const found = await readProtection(store, catalog);
   const judged = checkFindings(catalog);
-  const own = [...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];
+  const missing = checkDirectory(repo);
+  const own = [...missing, ...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];
   const checks = [...own, ...judged.map(({ check }) => check)];
   const { data: protection, findings } = checkedAnswer({ ...found, checks });
   const state = overallState(checks);
@@ -69,6 +73,12 @@ export function* protectionLines({ checks, needs }: Protection, style: Style): L
   yield* checkRows(checks, style);
   if (needs.length > 0) yield '  Besides the repository, a restore needs:';
   for (const need of needs) yield* hang(style, '  - ', need);
+}
+
+/** Without this, a mistyped path would only be told to start its backups. */
+function checkDirectory(repo: string): DoctorCheck[] {
+  if (findObjectStoreScheme(repo) !== null || pathExists(repo)) return [];
+  return [wrong('repository', `the directory ${path.resolve(repo)} does not exist`, 'Check --repo')];
 }
 
 function checkOwner(catalog: Catalog, { kind, list }: ExaminedCluster): DoctorCheck[] {

@@ -4,7 +4,7 @@ import type { Connection } from '../../engine/live/connection.ts';
 import { DEFAULT_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Product } from '../../engine/products/product.ts';
 import { orElse } from '../../engine/system/or-else.ts';
-import { readCredentialFile } from '../../engine/system/text-file.ts';
+import { readTokenText } from '../../engine/system/text-file.ts';
 import { openStatusReader } from '../../engine/sites/endpoints/ask-endpoint.ts';
 import type { WatchedCluster } from '../../engine/workflows/repository/shipping/cluster-link.ts';
 import { STATUS_MS, toBackedUpCluster } from '../../engine/workflows/repository/source.ts';
@@ -86,6 +86,6 @@ async function logIn({ title, data }: Product, connection: Connection, flags: Fl
   } = flags;
   if (role === undefined) return connection;
   if (data?.logIn == null) throw new UsageError(`--login-role cannot be used with ${title}`, 'Leave it out');
-  const jwt = readCredentialFile(file, MAX_JWT_BYTES).trim();
+  const jwt = readTokenText(file, MAX_JWT_BYTES).trim();
   return { ...connection, token: await data.logIn(connection, { path, role, jwt }) };
 }

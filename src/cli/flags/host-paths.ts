@@ -1,4 +1,5 @@
 import { UsageError } from '../../engine/errors.ts';
+import { commandText } from '../../engine/model/command.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 
@@ -78,6 +79,10 @@ export function notLocal(name: string, word: string): UsageError {
       `${what} takes a file on this machine, and its value has the form host:path`,
       'Copy the file to this machine. Write ./ before a local name that contains a colon',
     );
+  if (name === '--log' && /^\s/.test(path))
+    return new UsageError('--log takes a file, and this looks like the text of a log', 'Pipe the text into --log -', {
+      next: [{ line: `printf '%s\\n' ${shellQuote(word)} | ${commandText('doctor', [], { log: '-' })}` }],
+    });
   const local = `If you mean a local path, write ${shellQuote(`./${word}`)}`;
   if (path.startsWith('//'))
     return new UsageError(`${word} is a URL, and ${what} takes a path on this machine`, `Name a local path. ${local}`);

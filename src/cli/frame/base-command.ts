@@ -23,6 +23,7 @@ import {
   envelopeEnd,
   envelopeHead,
   type Failure,
+  findRejected,
   formatNext,
   showFailure,
 } from './failure.ts';
@@ -32,10 +33,10 @@ import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { Style } from '../render/style.ts';
-import { type Command, PROGRAM } from '../../engine/model/command.ts';
+import { type Command, type CommandId, PROGRAM } from '../../engine/model/command.ts';
 import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
-import { withoutSecrets } from './hide-secrets.ts';
+import { withoutMisplacedSecrets, withoutSecrets } from './hide-secrets.ts';
 
 /** The result of a command. The base command turns it into a screen or a JSON envelope, and an exit code. */
 export interface Answer<T> {
@@ -205,7 +206,13 @@ export abstract class BaseCommand<T> extends OclifCommand {
     B extends Interfaces.OutputFlags<any>,
     A extends Interfaces.OutputArgs<any>,
   >(options?: Interfaces.Input<F, B, A>, argv?: string[]): Promise<Interfaces.ParserOutput<F, B, A>> {
-    const parsed = await super.parse<F, B, A>(options, argv ?? this.argv);
+    const words = withoutMisplacedSecrets(argv ?? this.argv);
+    const parsed = await super.parse<F, B, A>(options, words).catch(async (error: unknown) => {
+      const rejected = findRejected(error);
+      if (rejected === null) throw error;
+      const { explainRejected } = await import('../hints/explain.ts');
+      throw explainRejected(this.thisRun.command as CommandId, words, rejected, this.config.commands) ?? error;
+    });
     const flags = parsed.flags as unknown as Partial<Globals> & { 'log-file'?: string; 'time-limit'?: number };
     this.globals = { ...this.globals, ...flags };
     const isStepwise = this.stepwiseFlag !== null && parsed.flags[this.stepwiseFlag] === true;

@@ -14,7 +14,7 @@ export type Asked =
   | { kind: 'root'; flags: string[] }
   | { kind: 'topic'; topic: string }
   | { kind: 'command'; id: string; argv: string[] }
-  | { kind: 'unknown'; words: string; suggestion: string | undefined };
+  | { kind: 'unknown'; words: string };
 
 export interface CommandLine {
   readonly asked: Asked;
@@ -23,13 +23,18 @@ export interface CommandLine {
 
 /**
  * Finds the command that the words name. Flags may come before it. A first word with a slash or a dot in it is a place,
- * and means `inspect member`. A misspelled command is never run; the correction is only suggested.
+ * and means `inspect member`.
  */
 export function readCommandLine(words: readonly string[], catalogue: Catalogue): CommandLine {
-  const isHelpFlag = (word: string): boolean => word === '--help' || word === '-h';
   const isHelp = words[0] === 'help' || wordsBeforeData(words).some(isHelpFlag);
-  const asked = isHelp ? words.slice(words[0] === 'help' ? 1 : 0).filter((word) => !isHelpFlag(word)) : words;
-  return { asked: find(asked, catalogue), isHelp };
+  return { asked: find(isHelp ? withoutHelp(words) : words, catalogue), isHelp };
+}
+
+const isHelpFlag = (word: string): boolean => ['--help', '-help', '-h'].includes(word);
+
+/** The words of a line that asks for help, without those that do the asking. */
+export function withoutHelp(words: readonly string[]): string[] {
+  return words.slice(words[0] === 'help' ? 1 : 0).filter((word) => !isHelpFlag(word));
 }
 
 function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
@@ -49,22 +54,13 @@ function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
   const isTopic = FLAG_TOPIC_NAMES.includes(first) || ids.some((id) => id.startsWith(`${first}:`));
   if (isTopic && second === undefined) return { kind: 'topic', topic: first };
   if (!isTopic && /[/.]/.test(first)) return { kind: 'command', id: 'inspect:member', argv: [...lead, ...rest] };
-  const asked = isTopic ? `${first} ${second}` : first;
-  return { kind: 'unknown', words: asked, suggestion: nearestCommand(named.slice(0, 2).join(' '), asked, ids) };
+  return { kind: 'unknown', words: isTopic ? `${first} ${second}` : first };
 
   /** A misspelled flag is treated like the nearest real one, so that its value is not mistaken for the command. */
   function takesValue(flag: string): boolean {
     const name = flag in flags ? flag : nearest(flag, Object.keys(flags));
     return name !== undefined && flags[name] === true && !flag.includes('=');
   }
-}
-
-function nearestCommand(two: string, asked: string, ids: readonly string[]): string | undefined {
-  const names = ids.map((id) => id.replaceAll(':', ' '));
-  // A bare verb (`pick`) is the most common mistake: the topic is missing.
-  const verb = names.find((name) => name.endsWith(` ${asked}`));
-  const topics = names.filter((name) => name.includes(' ')).map((name) => name.split(' ')[0] ?? '');
-  return verb ?? nearest(two, names) ?? nearest(asked, [...new Set(topics), ...names, ...FLAG_TOPIC_NAMES]);
 }
 
 /** The words before `--`: those after it are data. */
@@ -85,16 +81,23 @@ export function nearest(asked: string, words: readonly string[]): string | undef
   return best !== undefined && best.cost <= Math.max(1, Math.floor(best.word.length / 3)) ? best.word : undefined;
 }
 
-/** The Levenshtein distance. Words longer than 64 characters are not treated as typing mistakes. */
+/**
+ * The Levenshtein distance, in which two neighbours that are swapped count as one slip. Words longer than 64 characters
+ * are not treated as typing mistakes.
+ */
 export function editDistance(a: string, b: string): number {
   if (a.length > 64 || b.length > 64) return Number.POSITIVE_INFINITY;
+  let earlier: number[] = [];
   let row = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let i = 1; i <= a.length; i += 1) {
     const next = [i];
     for (let j = 1; j <= b.length; j += 1) {
-      const swap = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(swap, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+      const replaced = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      const isSwapped = i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1];
+      const swapped = isSwapped ? (earlier[j - 2] ?? 0) + 1 : replaced;
+      next.push(Math.min(replaced, swapped, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
     }
+    earlier = row;
     row = next;
   }
   return row[b.length] ?? 0;

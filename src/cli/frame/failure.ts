@@ -10,7 +10,6 @@ import {
   UnreadableError,
 } from '../../engine/errors.ts';
 import { isRecord } from '../../engine/model/is-record.ts';
-import { nearest } from './command-line.ts';
 import { type Command, type CommandId, formatCommand, helpCommand } from '../../engine/model/command.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { escapeControl, escapeLine } from './escape.ts';
@@ -61,7 +60,9 @@ export function toFailure(thrown: unknown, command: string): Failure {
   const explained = explainDenial(thrown);
   if (explained instanceof InspectorError) return ownFailure(explained, PARTIAL_RESULTS.get(thrown as Error));
   if (isParseError(thrown)) {
-    const usage = usageError(thrown, command);
+    const usage = new UsageError(describeParseError(thrown), 'See its help', {
+      next: [helpCommand(command as CommandId)],
+    });
     return { exit: usage.exitCode, body: errorBody(usage), next: formatNext(usage.next) };
   }
   const error = thrown instanceof Error ? thrown : new Error(String(thrown));
@@ -99,27 +100,29 @@ interface ParseError extends Error {
   readonly flags?: readonly string[];
   /** Arguments that are missing, by name, or words that are too many. */
   readonly args?: readonly (string | { readonly name: string })[];
-  readonly parse?: { readonly input?: { readonly flags?: object } };
 }
 
 function isParseError(thrown: unknown): thrown is ParseError {
   return thrown instanceof Error && (thrown as { oclif?: { exit?: number } }).oclif?.exit === EXIT.usage;
 }
 
-function usageError({ message, flags, args, parse }: ParseError, command: string): UsageError {
-  const next = [helpCommand(command as CommandId)];
-  const hint = 'See its help';
-  const [flag] = flags ?? [];
-  if (flag !== undefined) {
-    const known = Object.keys(parse?.input?.flags ?? {}).map((name) => `--${name}`);
-    const meant = nearest(flag, known);
-    return new UsageError(`${command} has no flag ${flag}`, meant === undefined ? hint : `Did you mean ${meant}?`, {
-      next,
-    });
-  }
-  const [arg] = args ?? [];
-  if (typeof arg === 'string') return new UsageError(`${command} does not take "${args?.join(' ')}"`, hint, { next });
-  return new UsageError(arg === undefined ? tidy(message) : `no ${arg.name} given`, hint, { next });
+/** The flags and words that the parser could not place, and its own account of the error. */
+export interface Rejected {
+  readonly flags: readonly string[];
+  readonly words: readonly string[];
+  readonly problem: string;
+}
+
+/** Null unless this is an error of the parser. */
+export function findRejected(thrown: unknown): Rejected | null {
+  if (!isParseError(thrown)) return null;
+  const { flags = [], args = [] } = thrown;
+  return { flags, words: args.filter((arg) => typeof arg === 'string'), problem: describeParseError(thrown) };
+}
+
+function describeParseError({ message, args = [] }: ParseError): string {
+  const missing = args.find((arg) => typeof arg !== 'string');
+  return missing === undefined ? tidy(message) : `no ${missing.name} given`;
 }
 
 /** Puts oclif's message on one line, without its introduction and its reference to the help. */

@@ -1,7 +1,35 @@
-import { hideCredentials, hideSecrets } from '../../engine/model/secrets.ts';
+import fs from 'node:fs';
+import { HIDDEN, hideCredentials, hideSecrets, looksLikeSecret } from '../../engine/model/secrets.ts';
 import { endsLikeKey } from '../../engine/raft/node/key-source.ts';
+import { mayBeToken } from '../../engine/system/text-file.ts';
 
 const KEY_COMMANDS = new Set<string | undefined>(['--encryption-key-command', '--unseal-command']);
+
+/** The form of the tokens of Consul and Nomad. */
+const UUID = /^\s*[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\s*$/i;
+const TOKEN_FILE = /^--(?:\w+-)?token-file$/;
+const KEY_FILE = /^--(?:(?:ca-|peer-)?(?:key|cert)|cacert|identity|kubeconfig)$/;
+
+/** Replaces the values of flags for which `isHidden` holds, whether they follow an equals sign or are the next word. */
+function hideValues(words: readonly string[], isHidden: (flag: string, value: string) => boolean): string[] {
+  return words.map((word, at) => {
+    const [, flag, value = ''] = /^(--\w[\w-]*)=(.*)$/s.exec(word) ?? [];
+    if (flag !== undefined) return isHidden(flag, value) ? `${flag}=${HIDDEN}` : word;
+    return isHidden(words[at - 1] ?? '', word) ? HIDDEN : word;
+  });
+}
+
+/**
+ * Takes out a key or a token that was given in place of its file, before the line is parsed. What is left names no file
+ * either, so the command behaves as it would have, but no message, suggested command or record can repeat the secret.
+ */
+export function withoutMisplacedSecrets(words: readonly string[]): string[] {
+  return hideValues(words, (flag, value) => {
+    const isOfToken = TOKEN_FILE.test(flag);
+    const isSecret = looksLikeSecret(value) || (isOfToken && UUID.test(value));
+    return (isOfToken || KEY_FILE.test(flag)) && isSecret && !fs.existsSync(value);
+  });
+}
 
 /**
  * A command line as it may be written to a transcript or a log. Passwords and tokens are hidden, and so are the
@@ -9,7 +37,8 @@ const KEY_COMMANDS = new Set<string | undefined>(['--encryption-key-command', '-
  * @param values The user's data among the words, which is hidden as well.
  */
 export function withoutSecrets(words: readonly string[], values: readonly unknown[] = []): string[] {
-  return words.map((word, at) => {
+  const isToken = (flag: string, value: string): boolean => TOKEN_FILE.test(flag) && mayBeToken(value);
+  return hideValues(withoutMisplacedSecrets(words), isToken).map((word, at) => {
     const [, flag, value] = /^(--[\w-]+)=(.*)$/s.exec(word) ?? [];
     if (KEY_COMMANDS.has(flag) || (flag !== undefined && values.includes(value))) return `${flag}=<hidden>`;
     if (flag === '--endpoint') return `${flag}=${hideCredentials(value ?? '')}`;

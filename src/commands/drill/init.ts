@@ -39,7 +39,7 @@ file that explains every field, or writes it to the file given with -o.`;
   static override flags = {
     output: outputFlag('<file>', 'File to create'),
     'cluster-kind': Flags.option({
-      aliases: ['engine'],
+      aliases: ['engine', 'product'],
       options: ENGINES,
       default: PRACTICE_ENGINE,
       summary: 'Product to run the drill on; also determines the limits in the file',

@@ -37,7 +37,10 @@ export function parseDuration(text: string): number {
   const whole = parts.map((part) => part[0]).join('');
   const total = parts.reduce((sum, part) => sum + Number(part[1]) * (DURATION_MS[part[2] ?? ''] ?? Number.NaN), 0);
   if (parts.length > 0 && whole === text && Number.isSafeInteger(Math.round(total))) return Math.round(total);
-  throw new UsageError(`"${text}" is not a duration`, 'Write a number and a unit: 250ms, 5s, 2m, 1h');
+  throw new UsageError(
+    `"${text}" is not a duration`,
+    'Write a number and a unit: 250ms, 5s, 2m, 1h, 14d. The largest unit is d, for days',
+  );
 }
 
 /** Returns `1 voter` or `3 voters`. */

@@ -1,6 +1,6 @@
 import { mapStrings } from './is-record.ts';
 
-const HIDDEN = '<hidden>';
+export const HIDDEN = '<hidden>';
 
 /** A quoted or bare shell word. A word that starts with `$` only names a variable, so it is not hidden. */
 const VALUE = String.raw`(?:"(?![$\x60])[^"]*"|'[^']*'|(?![$\x60"'<-])[^\s"';&|]+)`;
@@ -42,6 +42,20 @@ const SECRETS: readonly RegExp[] = [
  */
 export function hideSecrets(text: string): string {
   return SECRETS.reduce((rest, pattern) => rest.replaceAll(pattern, `$1${HIDDEN}`), text);
+}
+
+/** The forms of keys and tokens that no name of a file has. */
+const SECRET_FORMS: readonly RegExp[] = [
+  /-----BEGIN |PRIVATE KEY-----|AGE-SECRET-KEY-1/,
+  // A token of Vault, and a JSON web token.
+  /^\s*(?:Bearer +)?(?:hv[sbr]\.[\w-]{20,}|[sb]\.[A-Za-z\d]{24,}(?:\.\w{5,6})?|eyJ[\w-]+\.[\w-]+\.[\w-]*)\s*$/,
+  // Base64: a PEM file as a kubeconfig holds it, or anything with padding.
+  /^\s*(?:LS0tLS1CRUdJTi|[A-Za-z\d+/]{22,}==?\s*$)/,
+];
+
+/** Whether a word is plainly a key or a token. */
+export function looksLikeSecret(word: string): boolean {
+  return SECRET_FORMS.some((form) => form.test(word));
 }
 
 /** Applies `hideSecrets` to every string in a JSON value. */

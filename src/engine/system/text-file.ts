@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { isUtf8 } from 'node:buffer';
 import { UnreachableError, UnreadableError } from '../errors.ts';
+import { HIDDEN, looksLikeSecret } from '../model/secrets.ts';
 import { isDenied, permissionError } from './permission.ts';
 import { isTimeUp } from './time-limit.ts';
 import { waitUntilSync } from './wait.ts';
@@ -32,6 +33,27 @@ export function readCredentialFile(file: string, maxBytes: number): string {
   const text = piped.get(file) ?? readTextFile(file, maxBytes);
   if (fs.statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) piped.set(file, text);
   return text;
+}
+
+/** `readCredentialFile` for a token. @throws {UnreadableError} Without the name, if that may be the token itself. */
+export function readTokenText(file: string, maxBytes: number): string {
+  if (mayBeToken(file)) throw misplacedSecret();
+  return readCredentialFile(file, maxBytes);
+}
+
+/** A token can have any form, so this holds for every word that names no file and is not plainly a path. */
+export function mayBeToken(word: string): boolean {
+  if (fs.existsSync(word)) return false;
+  return looksLikeSecret(word) || !/^(?:[/~]|\.)|\.[a-z]{2,5}$|^[a-z][a-z\d_.-]*\/[\w./-]+$/.test(word);
+}
+
+/** It has no cause, because the message of that would hold the name. */
+function misplacedSecret(): UnreadableError {
+  return new UnreadableError(
+    HIDDEN,
+    'no such file. The name is not shown, because it may be the key or the token itself',
+    'Put the key or the token into a file, and name that file',
+  );
 }
 
 /** The same as `readTextFile`, but a byte order mark is kept, for a file whose program does not skip it. */
@@ -104,6 +126,7 @@ function readBounded(file: string, maxBytes: number, shown: string): Buffer {
     fd = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
   } catch (cause) {
     if (isDenied(cause)) throw permissionError(file, cause);
+    if (file === HIDDEN || looksLikeSecret(file)) throw misplacedSecret();
     throw new UnreadableError(shown, openProblem(cause), undefined, { cause });
   }
   try {
