@@ -122,6 +122,9 @@ export class UsageError extends InspectorError {
   readonly exitCode = EXIT.usage;
 }
 
+/** Nothing says which cluster is meant. */
+export class NoClusterError extends UsageError {}
+
 /** A configuration is that of a server which keeps its data elsewhere than in Raft. */
 export class NoRaftStorageError extends UsageError {}
 

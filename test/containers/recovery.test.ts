@@ -14,6 +14,10 @@ describe('a recovery in Docker', function () {
     await etcd.lose(etcd.members[0]!);
     await etcd.lose(etcd.members[1]!);
 
+    const bare = await bed().spawnCli(['doctor'], machine).ended;
+    assert.match(bare.stderr, /etcd in 3 containers, 2 not running\n/);
+    assert.ok(bare.stderr.includes(`raft-inspector doctor --container ${etcd.names}\n`), bare.stderr);
+
     const preview = await recover(bed(), ['--container', etcd.names], machine);
     assert.deepEqual([preview.data.situation, preview.data.source], ['recover', 'etcd-3']);
     await etcd.assertWhole();

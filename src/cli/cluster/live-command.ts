@@ -1,11 +1,11 @@
 import type { LiveCluster, ClusterKind } from '../../engine/live/cluster.ts';
 import type { Answer, LiveAnswer } from '../frame/base-command.ts';
-import { UsageError } from '../../engine/errors.ts';
+import { NoClusterError, UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
 import { keepToEndpoints } from '../../engine/live/point-client.ts';
 import { showWarning } from '../frame/output-options.ts';
-import { clientEnvironment, checkEndpoint, withPlainScheme } from './client-environment.ts';
+import { clientEnvironment, checkEndpoint, isNamedIn, withPlainScheme } from './client-environment.ts';
 import {
   buildConnection,
   checkHasRegions,
@@ -230,15 +230,20 @@ async function resolveEndpoints(flags: LiveFlagValues, env: NodeJS.ProcessEnv, i
       'Name them with --endpoint <host:port>',
     );
   const endpoints = named.length === 0 && isReadOnly ? await (await loadDetection()).findLocalEndpoints(asked) : named;
-  if (endpoints.length === 0)
-    throw new UsageError(
-      'no cluster given',
-      'Add --endpoint <host:port>, or set RAFT_INSPECTOR_ENDPOINTS; for a practice cluster add --lab <dir>',
-    );
+  if (endpoints.length === 0) throw new NoClusterError('no cluster given', NAME_A_CLUSTER);
   return { endpoints, knownKind: asked ?? client };
 }
 
+const NAME_A_CLUSTER = `Name its servers with --host <name>,<name>, --statefulset <namespace>/<name> or --container <name>,<name>
+For the client API only, use --endpoint <host:port>, and for a practice cluster --lab <dir>
+doctor alone lists the servers on this machine, and the profiles for --profile`;
+
 const loadDetection = () => import('../../engine/sites/endpoints/detect.ts');
+
+/** Whether a variable names a cluster or a profile. */
+export function isNamedByVariables(env: NodeJS.ProcessEnv): boolean {
+  return Boolean(env['RAFT_INSPECTOR_PROFILE']) || CLUSTER_KINDS.some((kind) => isNamedIn(env, kind));
+}
 
 /** The product whose variables name a cluster. @throws {UsageError} When those of several products do. */
 function kindInEnvironment(asked: ClusterKind | undefined, env: NodeJS.ProcessEnv): ClusterKind | undefined {

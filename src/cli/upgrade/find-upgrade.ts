@@ -91,7 +91,7 @@ export async function withUpgrade<T>(
   if (Object.keys(givenFlags(liveFlags, flags)).length === 0)
     throw new UsageError(
       'no plan given',
-      'Name the file that upgrade plan wrote, or the hosts of the cluster with --host',
+      'Name the file that upgrade plan wrote, or the cluster with --host, --statefulset or --container',
     );
   return withCluster(flags, async (opened) => {
     const list = opened.hosts === null ? await opened.cluster.memberList({ timeoutMs: LIST_MS }) : null;

@@ -5,13 +5,13 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
 import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
-import { withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
+import { isNamedByVariables, withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
 import { nameCluster } from '../../cli/cluster/name-cluster.ts';
 import { diagnosisLines } from '../../cli/render/diagnosis.ts';
 import { logAnswer } from '../../cli/render/doctor-log.ts';
 import { doctorAnswer, hostSections } from '../../cli/render/doctor-hosts.ts';
 import { withMoreData, withPartialResult } from '../../cli/frame/failure.ts';
-import { showOnStderr } from '../../cli/frame/output-options.ts';
+import { manner, showOnStderr } from '../../cli/frame/output-options.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
 import { findChanges, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
@@ -29,7 +29,7 @@ import {
 import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
 import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
-import { type InspectorError, UnreachableError, UsageError } from '../../engine/errors.ts';
+import { type InspectorError, NoClusterError, UnreachableError, UsageError } from '../../engine/errors.ts';
 import { command, type Command, type ConnectionFlags, formatCommand } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
@@ -45,7 +45,8 @@ the result of each check.
 
 With --host, --statefulset or --container, it examines the cluster, each host, each disk and the end of each server's
 log. As root on a member's own machine, it does so without any flag. With --endpoint, it can only ask the servers. Give
-every endpoint, because each server is asked separately.
+every endpoint, because each server is asked separately. If no cluster is named or found, it lists the servers and
+containers on this machine and your profiles, each with its command, and exits 2.
 
 With --repo, it says what a disaster would lose now, when a restore was last proven, and what a restore needs. It then
 examines a cluster only if a flag names one.
@@ -82,7 +83,11 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     }
     const { repo } = flags;
     const namesCluster = flags.execute === true || Object.keys(givenFlags(liveFlags, flags)).length > 0;
-    if (repo === undefined) return (await this.examineCluster(flags)).answer;
+    if (repo === undefined) {
+      const isBare = Object.keys(givenFlags(liveFlags, { ...flags, 'cluster-kind': undefined })).length === 0;
+      if (isBare && !isNamedByVariables(process.env)) return this.examineWhatIsHere(flags);
+      return (await this.examineCluster(flags)).answer;
+    }
     const { examineRepository, withProtection } = await import('../../cli/data/protection.ts');
     if (!namesCluster) return examineRepository(repo);
     const { answer, ...cluster } = await this.examineCluster(flags).catch(async (error: unknown) => {
@@ -93,6 +98,31 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       throw withMoreData(error, { repository: repo, protection: backups.data.protection });
     });
     return withProtection(answer, await examineRepository(repo, cluster));
+  }
+
+  /** Examines the one server of this machine. If there is no such server, it lists what could be examined. */
+  private async examineWhatIsHere(flags: Interfaces.InferredFlags<typeof Doctor.flags>): Promise<Answer<DoctorData>> {
+    const { findKnownClusters, knownLines, offeredCommands, otherLines } =
+      await import('../../cli/cluster/known-clusters.ts');
+    const known = await findKnownClusters(flags['cluster-kind'], process.env);
+    const isShown = manner().format === 'table' && !this.globals.quiet;
+    const show = (lines: typeof knownLines): void => {
+      this.clearProgress();
+      if (isShown) showOnStderr((style) => lines(known, style));
+    };
+    try {
+      const { answer } = await this.examineCluster(flags);
+      show(otherLines);
+      return answer;
+    } catch (error) {
+      show(error instanceof NoClusterError ? knownLines : otherLines);
+      if (!(error instanceof NoClusterError)) throw error;
+      const next = offeredCommands(known);
+      if (!isShown) throw withPartialResult(error, { data: null, next });
+      const others =
+        'Choose one of the above, or name another cluster with --host, --statefulset, --container or --endpoint';
+      throw Object.assign(error, { hint: next.length > 0 ? others : 'Use one of the commands above' });
+    }
   }
 
   private examineCluster(flags: Interfaces.InferredFlags<typeof Doctor.flags>) {

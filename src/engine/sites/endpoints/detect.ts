@@ -1,4 +1,4 @@
-import { UsageError } from '../../errors.ts';
+import { NoClusterError } from '../../errors.ts';
 import { DETECT_MS } from '../../live/client-conventions.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
 import type { Connection } from '../../live/connection.ts';
@@ -58,7 +58,7 @@ function kindOfPorts({ endpoints }: Connection): ClusterKind | null {
 
 /**
  * Returns the default endpoint of the server that listens on this host, if there is one.
- * @throws {UsageError} When no kind is given and servers of several products listen.
+ * @throws {NoClusterError} When no kind is given and servers of several products listen.
  */
 export async function findLocalEndpoints(kind: ClusterKind | undefined): Promise<string[]> {
   const probes = PRODUCTS.map(async ({ name, client: { localEndpoint } }) => {
@@ -68,7 +68,7 @@ export async function findLocalEndpoints(kind: ClusterKind | undefined): Promise
   });
   const listening = (await Promise.all(probes)).flat();
   if (listening.length > 1)
-    throw new UsageError(
+    throw new NoClusterError(
       `no cluster given, and ${listening.map(({ name }) => name).join(' and ')} both listen on this host`,
       `Say which you mean: --cluster-kind ${listening[0]?.name ?? ''}`,
     );

@@ -48,15 +48,11 @@ export function configFile(env: NodeJS.ProcessEnv): string {
   return path.join(home, 'raft-inspector/config.yaml');
 }
 
-/** @throws {UsageError} When there is no such profile, or the file is invalid. */
-export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise<Profile> {
-  const { load } = await import('js-yaml');
+/** All profiles as they are written, or none if there is no file. @throws {UsageError} When the file is invalid. */
+export async function readProfiles(env: NodeJS.ProcessEnv): Promise<Record<string, Profile>> {
   const file = configFile(env);
-  if (!pathExists(file))
-    throw new UsageError(
-      `there is no profile ${name}: ${file} does not exist`,
-      `Create it: profiles: { ${name}: { endpoint: https://10.0.0.11:2379 } }`,
-    );
+  if (!pathExists(file)) return {};
+  const { load } = await import('js-yaml');
   let value: unknown;
   try {
     value = withBoundedAliases(parseTypedYaml(readTextFile(file, MAX_CONFIG_BYTES), load).value);
@@ -72,7 +68,18 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
       `A profile holds ${showList(Object.keys(PROFILE.shape))}`,
     );
   }
-  const { profiles } = config.data;
+  return config.data.profiles;
+}
+
+/** @throws {UsageError} When there is no such profile, or the file is invalid. */
+export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise<Profile> {
+  const file = configFile(env);
+  if (!pathExists(file))
+    throw new UsageError(
+      `there is no profile ${name}: ${file} does not exist`,
+      `Create it: profiles: { ${name}: { endpoint: https://10.0.0.11:2379 } }`,
+    );
+  const profiles = await readProfiles(env);
   const profile = Object.hasOwn(profiles, name) ? profiles[name] : undefined;
   if (profile === undefined)
     throw new UsageError(`${file} has no profile ${name}`, `It has ${Object.keys(profiles).join(', ') || 'none'}`);
