@@ -2,7 +2,7 @@
 import { InspectorError } from '../../errors.ts';
 import type { ClientListener } from '../../live/client-listener.ts';
 import { resultOrError } from '../../live/failures.ts';
-import type { ConnectionFlags } from '../../model/command.ts';
+import { type ConnectionFlags, placeholder } from '../../model/command.ts';
 import { productNamed } from '../../products/index.ts';
 import { findEngines } from '../../sites/containers/engine.ts';
 import { hasProcess, type Inspected, schedulerOf } from '../../sites/containers/inspected.ts';
@@ -14,6 +14,8 @@ import { isProgramOf, programNames, SERVER_KINDS, type ServerKind } from '../../
 import { readSource, startedCommand } from '../../sites/servers/find/source.ts';
 import { commandProgram } from '../../sites/settings/launch.ts';
 import { LOCAL_FILES } from '../../sites/settings/files.ts';
+import { orElse } from '../../system/or-else.ts';
+import { pathExists } from '../../system/permission.ts';
 import { readProcFile, tryReadLink } from '../../system/proc.ts';
 import { sleep } from '../../system/wait.ts';
 
@@ -94,12 +96,16 @@ function connectionTo(listener: ClientListener, locate: (file: string) => string
   const name = isAny ? '127.0.0.1' : host;
   const bound = `${name.includes(':') ? `[${name}]` : name}:${port}`;
   if (!isSecure) return { endpoint: bound };
-  const [[authority], [pair]] = [authorities, clientPairs];
+  // The lists hold the usual names too, which may not exist.
+  const find = (file: string): string | undefined =>
+    orElse(() => (pathExists(locate(file)) ? locate(file) : undefined), undefined);
+  const pair = clientPairs.find(({ cert, key }) => find(cert) !== undefined && find(key) !== undefined);
+  const unknown = clientPairs.length === 0 ? undefined : placeholder('file');
   return {
     endpoint: `https://${advertised ?? bound}`,
-    cacert: authority && locate(authority),
-    cert: pair && locate(pair.cert),
-    key: pair && locate(pair.key),
+    cacert: authorities.map(find).find((file) => file !== undefined),
+    cert: pair === undefined ? unknown : find(pair.cert),
+    key: pair === undefined ? unknown : find(pair.key),
   };
 }
 
