@@ -35,6 +35,14 @@ describe('the command lines of the manual', () => {
     for (const words of lines) await assert.doesNotReject(parse(words), words.join(' '));
   });
 
+  it('have no comments in the README and the guide, because zsh passes those on as arguments', () => {
+    const lines = Object.values(GUIDE).flatMap((page) => parseCommands(readPage(page)).map(({ line }) => line));
+    assert.deepEqual(
+      lines.filter((line) => /(?:^|\s)#/.test(line)),
+      [],
+    );
+  });
+
   it('would be rejected with a wrong command, flag or value, or without an argument', async () => {
     for (const line of ['recover now', 'recover run --hots a', 'drill run --engine zk', 'member wait'])
       await assert.rejects(parse(line.split(' ')), line);

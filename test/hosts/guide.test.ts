@@ -1,7 +1,9 @@
 // The chapters of the manual, typed on the laptop of one bed. UPDATE_GOLDEN=1 writes their screens.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { ensureBuilt } from '../helpers/cli.ts';
+import path from 'node:path';
+import { ensureBuilt, ROOT } from '../helpers/cli.ts';
+import { drawTerminal } from '../helpers/terminal-picture.ts';
 import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
 import { LAPTOP, type Result, useBed, waitFor } from './bed/bed.ts';
 import { installTool } from './bed/system.ts';
@@ -9,6 +11,25 @@ import { installTool } from './bed/system.ts';
 /** The checkout may be below /tmp, which the unit does not see. */
 const TOOL = '/opt/raft-inspector';
 const KEYS = { '/config/database': 'db-1', '/config/limit': '100' };
+
+/** The picture of the README has the diagnosis and the steps, without the lines that explain them. */
+function writePicture(diagnosis: string, recovery: string): void {
+  const keep = (screen: string, lines: RegExp): string => screen.match(lines)?.join('') ?? '';
+  const picture = drawTerminal('doctor finds a lost majority, and recover run brings three voters back', [
+    {
+      line: findCommand(GUIDE.readme, /doctor --host/).line,
+      output: keep(diagnosis, /^UNHEALTHY.*\n|^ {2}Diagnosis.*\n(?: {15}.*\n)*/gm),
+    },
+    {
+      line: findCommand(GUIDE.recover, /recover run --host.*--execute/).line,
+      output: keep(
+        recovery,
+        /^ .* (?:backup|rehearse|apply|start|verify|join) +[\d.]+ m?s .*\n|^(?:DONE| {2}To undo).*\n|^ {2}Loss.*\n.*\n/gm,
+      ),
+    },
+  ]);
+  fs.writeFileSync(path.join(ROOT, 'docs/images/recovery.svg'), picture);
+}
 
 describe('the guide, on three hosts with etcd', function () {
   this.timeout(600_000);
@@ -60,9 +81,11 @@ describe('the guide, on three hosts with etcd', function () {
     await bed().restart(3);
     await bed().readAll(3);
     await Promise.all([bed().wipe(1), bed().wipe(2)]);
+    const diagnosis = await reader.type(GUIDE.readme, /doctor --host/, { exits: 3 });
     await reader.type(GUIDE.readme, /recover run --host/);
     await reader.type(GUIDE.recover, /recover run --host/);
     const done = await reader.type(GUIDE.recover, /recover run --host.*--execute/);
+    if (process.env['UPDATE_GOLDEN'] === '1') writePicture(diagnosis, done);
     await assertWhole();
     assert.match((await onLaptop(/To undo +(.*)/.exec(done)![1]!)).stdout, /^PREVIEW +undo/);
     assert.match(await reader.type(GUIDE.recover, /recover report/), /(?<!NOT |PARTLY )RECOVERED/);
