@@ -84,7 +84,6 @@ for (const program of ['nft', 'iptables-nft', 'iptables-legacy']) {
       ];
       const again = await callCut(bed(), COPY, ['impose', 'probe'], allowed);
       assert.deepEqual([again.probe.isProven, again.drift], [true, []]);
-      assert.ok(await connects(bed(), 1, bed().address(3), 22));
       const [overFour, overSix] = [bed().address(1), six(1)];
       const countedFour = await countPackets(bed(), 3, [overFour]);
       await sendAll();
@@ -92,6 +91,8 @@ for (const program of ['nft', 'iptables-nft', 'iptables-legacy']) {
       const countedSix = await countPackets(bed(), 3, [overSix]);
       await sendAll();
       assert.ok((await countedSix()) > 0);
+      // This comes last, because the end of its connection would be counted.
+      assert.ok(await connects(bed(), 1, bed().address(3), 22));
       await assertLifted(bed());
     });
 
