@@ -129,6 +129,8 @@ describe("live: a drill on the operator's own etcd", function () {
     assert.match(warnings()[0]?.message ?? '', /has not ended, and n\d may still be down/);
     const { exit, error } = await drill('00000000').ended;
     assert.deepEqual(warnings(), []);
+    const { runs } = runJson<{ runs: DrillRecord[] }>(['drill', 'history'], { cwd: trio.root }).envelope.data;
+    assert.ok(runs.some(({ verdict }) => verdict === 'could-not-run'));
     assert.deepEqual([exit.code, error?.message.split(':')[0]], [4, 'confirm-mismatch']);
     assert.deepEqual(asked, [asked[0], asked[0]?.replace('stop', 'start')]);
     assert.equal(keysLeft(), '');

@@ -1,3 +1,4 @@
+import fs from 'node:fs';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { DeclinedError, EXIT, UnreachableError } from '../../engine/errors.ts';
@@ -191,12 +192,13 @@ export class DrillSession {
   private async runWithinTimeout(
     source: DrillSource,
     staging: DrillOptions['staging'],
-    { flags: { output }, tool: { root, version }, isQuiet, timeoutMs }: DrillRequest,
+    { flags: { output, history: directory }, tool: { root, version }, isQuiet, timeoutMs }: DrillRequest,
     past: readonly DrillRecord[],
   ): Promise<DrillRecord> {
     const { runDrill, writeResults } = await import('../../engine/workflows/drill/run.ts');
     const { InterruptedError } = await import('../../engine/workflows/drill/stage/stage.ts');
     this.begin(timeoutMs);
+    let unended: string | undefined;
     try {
       return await runDrill(source, {
         tool: { program: toolProgram(root), supervisor: supervisorScript(root), version },
@@ -204,6 +206,7 @@ export class DrillSession {
         lastFollowUps: past.findLast(({ scenario }) => scenario === source.file.scenario)?.followUps,
         onPhase: phaseLines(isQuiet),
         staging,
+        keepUnended: (record) => (unended = history.keepRecord(directory, record)),
         keep: (record, historyFile) =>
           output === undefined ? undefined : writeResults(output, record, past, historyFile),
       });
@@ -231,6 +234,7 @@ export class DrillSession {
       throw new DeclinedError(`interrupted; ${all}, and no record was kept`, '');
     } finally {
       this.end();
+      if (unended !== undefined) fs.rmSync(unended, { force: true });
     }
   }
 

@@ -206,7 +206,10 @@ export function buildRecord(ended: Ended): DrillRecord {
   const { file, recorder, traffic } = stage;
   const { failure, acted } = outcome;
   const { leaderLoss, decision = [] } = acted?.result ?? {};
-  if (failure !== null) recorder.check(FINISHED_CHECK, failure.kind === 'fail' ? false : null, failure.message);
+  const unfinished =
+    failure === null
+      ? []
+      : [{ name: FINISHED_CHECK, ok: failure.kind === 'fail' ? false : null, detail: failure.message }];
   const measured = measure(stage, acted);
   const { objectives, ...judged } = judgeRun(ended, measured);
   const acknowledged = traffic.writes.filter((write) => write.outcome === 'ok').length;
@@ -227,7 +230,7 @@ export function buildRecord(ended: Ended): DrillRecord {
       durationMs: Math.round((toMs ?? endMs) - fromMs),
       ok,
     })),
-    checks: recorder.checks,
+    checks: [...recorder.checks, ...unfinished],
     followUps: carryFollowUps(file, lastFollowUps),
     version: 1,
     tool: stage.options.tool.version,

@@ -44,9 +44,16 @@ export interface DrillOptions {
   readonly lastFollowUps?: readonly FollowUp[] | undefined;
   /** The operator's own cluster. Without it, the drill creates a cluster. */
   readonly staging?: OwnCluster | undefined;
+  /** Is given the record that has to stay if the drill is killed, before a cluster of the operator's is touched. */
+  readonly keepUnended?: ((record: DrillRecord) => void) | undefined;
   /** Called before the history file of the clients is removed. */
   readonly keep?: ((record: DrillRecord, historyFile: string) => void) | undefined;
 }
+
+const UNENDED: Outcome = {
+  acted: null,
+  failure: { kind: 'could-not-run', message: 'it was killed, or is still running' },
+};
 
 /** How long the steps of an interrupted run get to notice that their cluster is gone. */
 const ABANDON_MS = 2000;
@@ -75,15 +82,17 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
   const shared = { file, scratch, tool, recorder, history, random: seededRandom(seed), signal, snapshotEntries };
   const stage = openStage(shared, staging);
   signal.addEventListener('abort', () => onPhase?.(stage.describeShutdown()), { once: true });
+  const cluster = staging === undefined ? null : { id: staging.list.clusterId, command: staging.command };
+  const { lastFollowUps = [] } = options;
+  const run = { text, scenario, stage, lastFollowUps, cluster };
+  if (staging !== undefined) options.keepUnended?.(buildRecord({ ...run, outcome: UNENDED, endMs: 0 }));
   const acting = act(stage, scenario);
   try {
     const outcome = await awaitOutcome(stage, untilAborted(acting, signal));
     const endMs = recorder.nowMs();
     await stage.down();
     history.close();
-    const cluster = staging === undefined ? null : { id: staging.list.clusterId, command: staging.command };
-    const { lastFollowUps = [] } = options;
-    const record = buildRecord({ text, scenario, stage, outcome, endMs, lastFollowUps, cluster });
+    const record = buildRecord({ ...run, outcome, endMs });
     options.keep?.(record, history.file);
     return record;
   } finally {
