@@ -26,8 +26,18 @@ export function judgeHolding({ host, disk }: SpareFacts): Holding {
     const isIdle = !host.isRunning || (host.cluster.isKnown && !answersAsMember(host));
     return host.files.isKnown && !host.files.value && isIdle ? 'nothing' : 'unknown';
   }
-  if (isBlank(disk) || disk.isUnwritten) return 'blank';
+  if (isBlank(disk) || disk.isUnwritten || hasOnlyRestarted(disk)) return 'blank';
   return disk.evidence.report.health === 'unreadable' ? 'unknown' : 'client-data';
+}
+
+/**
+ * Each drill restarts an empty cluster, and each term then gets an entry for its election and for every member that
+ * announces itself. More entries than that may be writes that no revision counts, such as those of etcd's v2 API.
+ */
+function hasOnlyRestarted({ evidence: { report }, fault }: DiskFacts): boolean {
+  const { lastEntry, confState, revisionAtEnd = null } = report;
+  const ownEntries = (lastEntry.term + 1) * ((confState?.members.length ?? 0) + 2);
+  return fault === null && revisionAtEnd !== null && revisionAtEnd <= 1 && lastEntry.index <= ownEntries;
 }
 
 function listMembers({ host, disk }: SpareFacts): ListedMember[] {

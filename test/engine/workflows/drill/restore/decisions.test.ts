@@ -44,6 +44,11 @@ describe('the targets of a restore drill, with facts that the test builds', () =
     );
   });
 
+  it('still accepts an empty cluster after many restarts, but not a long log without a revision', () => {
+    const after = (term: number) => judgeHolding(spare('a', { ...founded, lastEntry: { index: 80, term } }));
+    assert.deepEqual([after(20), after(2)], ['blank', 'client-data']);
+  });
+
   it('refuses all if one is in use', () => {
     assert.equal(refuseSpares([spare('a'), spare('b')], false), null);
     for (const report of [{ revisionAtEnd: 2 }, { health: 'unreadable' }])
