@@ -7,6 +7,7 @@ import type { DrillRestore } from '../../../model/drill-record.ts';
 import { mergeForecasts } from '../../../model/forecast.ts';
 import { asSentence, showList } from '../../../model/measure-words.ts';
 import type { RestorePlan } from '../../../model/restore-plan.ts';
+import { checkNewIdentity } from '../../../operations/rejoin/join.ts';
 import { checkCommand } from '../../../operations/steps/check-command.ts';
 import { loadCut } from '../../../sites/platforms.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
@@ -41,9 +42,10 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
   const { servers, access, cut } = targets;
   const { checks } = request.source.file;
   const { product } = servers[0] as HostServer;
-  const [remains, { means, gap, ...ofCut }, ...ofChecks] = await Promise.all([
+  const [remains, { means, gap, ...ofCut }, ...others] = await Promise.all([
     findRemains(targets),
     cut.forecast(servers, request),
+    checkNewIdentity(servers[0] as HostServer, request).then((risk) => ({ warnings: risk === null ? [] : [risk] })),
     ...checks.map((command, at) => checkCommand(command, { what: `check ${at + 1}` })),
   ]);
   const spares = remains === null ? await examineSpares(servers, access) : [];
@@ -54,7 +56,7 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
     { obstacles: refusals.filter((refusal) => refusal !== null) },
     ofCut,
     { warnings: describeUnnamed(remains) },
-    ...ofChecks,
+    ...others,
     { warnings: product.server?.startsSealed === true && request.unsealCommand === undefined ? [HAVE_KEYS] : [] },
   ]);
   const place = describePlace(targets);
