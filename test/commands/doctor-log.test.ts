@@ -121,6 +121,51 @@ describe('doctor --log', () => {
       assert.equal(runCli(['doctor', '--log', name]).code, 2, name);
   });
 
+  it('reads each record of a JSON array on one line', async () => {
+    const calm = { level: 'info', msg: `é "}],{" \\ ${'x'.repeat(200)}\\`, peers: [{ id: 1 }, { id: 2 }] };
+    const records = [...Array.from({ length: 500 }, () => calm), { level: 'fatal', msg: 'walpb: crc mismatch' }];
+    const array = JSON.stringify(records);
+    const spaced = `\ufeff [ ${records.map((record) => JSON.stringify(record)).join(', ')} ]\r\n`;
+    for (const content of [array, spaced, Buffer.from(spaced, 'utf16le'), array.slice(0, -1)]) {
+      const { lines, skipped, diagnosis } = await explain(content);
+      assert.deepEqual([lines, skipped, diagnosis?.evidence], [501, undefined, ['line 501: walpb: crc mismatch']]);
+    }
+  });
+
+  it('reads the text that follows an array', async () => {
+    for (const between of [' ', '\n', '\r\n']) {
+      const { diagnosis } = await explain(`[{"msg":"a"},{"msg":"b"}]${between}walpb: crc mismatch, [a]`);
+      assert.deepEqual(diagnosis?.evidence, ['line 3: walpb: crc mismatch, [a]']);
+    }
+  });
+
+  it('counts the bytes that it skips, within a chunk and across chunks', async () => {
+    const line = (extraBytes: number): string => 'x '.repeat((32_768 + extraBytes) / 2);
+    assert.equal((await explain(`${line(0)}\r\n`.repeat(3))).skipped, undefined);
+    const { skipped } = await explain(['short', line(2), line(100_000), 'short', line(4)].join('\n'));
+    assert.deepEqual(skipped, { lines: 3, bytes: 100_006, firstLine: 2 });
+  });
+
+  it('exits with 11 if it has skipped text, unless it has found a fault', () => {
+    const input = JSON.stringify({ events: [...Array.from({ length: 9000 }, () => 'calm'), 'walpb: crc mismatch'] });
+    const { code, stdout } = runCli(['doctor', '--log', '-'], { input });
+    assert.equal(code, 11);
+    assert.match(stdout, /^UNVERIFIED {2}a part of this log was not read[^]*bytes\s+of\s+line\s+1\./);
+    assert.doesNotMatch(stdout, /no known fault/);
+    fs.writeFileSync(file, `${input}\nwalpb: crc mismatch`);
+    const { exit, findings } = runJson<LogReport>(['doctor', '--log', file]).envelope;
+    assert.deepEqual([exit.code, findings.map(({ rule }) => rule)], [3, ['doctor-log', 'doctor-log-skipped']]);
+  });
+
+  it('takes any number of carriage returns for the end of one line, in linear time', async () => {
+    const before = process.cpuUsage();
+    for (const end of ['\r'.repeat(65_535), `${'\r'.repeat(65_535)}\n`, '\r'.repeat(1e6)]) {
+      const { skipped, diagnosis } = await explain(`a${end}crc mismatch${end}`);
+      assert.deepEqual([skipped, diagnosis?.evidence], [undefined, ['line 2: crc mismatch']]);
+    }
+    assert.ok(process.cpuUsage(before).user < 5e6);
+  });
+
   it('reads a line that is larger than its heap', () => {
     fs.writeFileSync(file, '');
     fs.truncateSync(file, 100e6);

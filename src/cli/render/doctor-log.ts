@@ -1,7 +1,9 @@
+import { EXIT } from '../../engine/errors.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 import type { LogCondition, LogReport } from '../../engine/workflows/doctor/log/explain.ts';
+import { MAX_LINE_BYTES, type SkippedText } from '../../engine/workflows/doctor/log/read-lines.ts';
 import type { LoggedError } from '../../engine/workflows/doctor/log/scan.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { diagnosisLines } from './diagnosis.ts';
@@ -10,17 +12,22 @@ import type { Lines, Style } from './style.ts';
 
 const MAX_FURTHER_CAUSES = 3;
 const WHOLE_LINES = 'Save the log with journalctl --no-pager, or with systemctl status --full';
+const SHORTER_LINES =
+  'Save the log with one record on each line. If it has that form already, read the long lines yourself';
 
 /** The answer of `doctor --log`. */
 export function logAnswer(report: LogReport, next: readonly Command[]): Answer<LogReport> {
   const { diagnosis, cutLines } = report;
+  const skipped = report.skipped === undefined ? null : describeSkipped(report.skipped);
   const cut = `a pager has cut ${counted(cutLines, 'line')}, so their errors may be missing`;
   return {
     data: report,
     findings: [
       ...(diagnosis === null ? [] : [finding('doctor-log', 'error', diagnosis.summary, { fix: diagnosis.repair })]),
       ...(cutLines === 0 ? [] : [finding('doctor-log-cut', 'info', cut, { fix: WHOLE_LINES })]),
+      ...(skipped === null ? [] : [finding('doctor-log-skipped', 'warn', skipped, { fix: SHORTER_LINES })]),
     ],
+    exits: skipped === null ? [] : [EXIT.unverifiable],
     next,
     *screen(style) {
       yield* verdictLines(report, style);
@@ -34,15 +41,25 @@ export function logAnswer(report: LogReport, next: readonly Command[]): Answer<L
       yield* errorLines(report, style);
       for (const note of report.notes ?? []) yield* ['', ...hang(style, '  ', note)];
       if (cutLines > 0) yield* ['', ...hang(style, '  ', `Note: ${cut}. ${WHOLE_LINES}.`)];
+      if (skipped !== null) yield* ['', ...hang(style, '  ', `Warning: ${skipped}. ${SHORTER_LINES}.`)];
     },
   };
 }
 
-function* verdictLines({ diagnosis, conditions, fork, kind, lines }: LogReport, style: Style): Lines {
+function describeSkipped({ lines, bytes, firstLine }: SkippedText): string {
+  const where = lines === 1 ? `line ${firstLine}` : `${counted(lines, 'line')}, first in line ${firstLine}`;
+  return `only ${MAX_LINE_BYTES / 1024} KiB of a line are read, which left out ${counted(bytes, 'byte')} of ${where}`;
+}
+
+function* verdictLines({ diagnosis, conditions, fork, kind, lines, skipped }: LogReport, style: Style): Lines {
   const context = [fork ?? kind ?? [], counted(lines, 'line')].flat().join('  ');
   if (diagnosis !== null) {
     const open = conditions.filter(({ isOpen }) => isOpen);
     yield* head(style, 'UNHEALTHY', counted(open.length, 'open condition'), context);
+    return;
+  }
+  if (skipped !== undefined) {
+    yield* head(style, 'UNVERIFIED', 'a part of this log was not read', context);
     return;
   }
   const verdict = conditions.length === 0 ? 'no known fault in this log' : 'no fault is open at the end of this log';

@@ -4,7 +4,7 @@ import { MEMBER_REMOVED, NO_LEADER, OTHER_HISTORY } from '../../../model/causes.
 import { type Command, command, placeholder } from '../../../model/command.ts';
 import type { Cause, Diagnosis, LogRules } from '../../../model/troubles.ts';
 import { PRODUCTS } from '../../../products/index.ts';
-import { readLogLines } from './read-lines.ts';
+import { readLogLines, type SkippedText } from './read-lines.ts';
 import { applyReadings, chooseFirst, listNotes, listReadings } from './readings.ts';
 import type { LogRecord } from './records.ts';
 import { type LoggedError, LogScan, type Quote, type Sighting, type Timeline } from './scan.ts';
@@ -25,6 +25,8 @@ export interface LogReport {
   readonly lines: number;
   /** The lines whose end a pager has cut off, so that their errors may be missing. */
   readonly cutLines: number;
+  /** Set if lines were too long to be read whole, so that a fault may have been missed. */
+  readonly skipped?: SkippedText;
   /** The most telling of the conditions that are open at the end of the log. */
   readonly diagnosis: Diagnosis | null;
   /** What was wrong with each member: first what is open at the end, and then what is over, the latest first. */
@@ -73,7 +75,7 @@ export function explainLog(file: string, kind: ClusterKind | undefined): Promise
 }
 
 export async function explainLines(
-  read: (onLine: (line: string) => void) => Promise<void> | void,
+  read: (onLine: (line: string) => void) => Promise<SkippedText | null> | void,
   kind: ClusterKind | undefined,
 ): Promise<[LogReport, Command[]]> {
   const candidates = await loadCandidates(kind);
@@ -83,7 +85,7 @@ export async function explainLines(
     if (records <= SIGNED_RECORDS) countSigns(candidates, record);
   };
   const scan = new LogScan(vocabularyFor(kind, candidates), { onRecord });
-  await read((line) => scan.add(line));
+  const skipped = (await read((line) => scan.add(line))) ?? null;
   const timeline = scan.end();
   const { lines, cutLines, errors } = timeline;
   if (lines === 0)
@@ -106,6 +108,7 @@ export async function explainLines(
     ...(writer?.isFork === true && writer.rules.fork !== undefined && { fork: writer.rules.fork.name }),
     lines,
     cutLines,
+    ...(skipped !== null && { skipped }),
     diagnosis: first === undefined ? null : diagnoseFrom(first, { ...timeline, sightings }),
     conditions: listConditions(sightings, first),
     messages: listMessages(sightings),
