@@ -1,5 +1,5 @@
-// Writes docs/troubleshooting.md from the tables of log messages. Run it with `node --import tsx`. `--check` only
-// compares and exits 1 on a difference.
+// Writes a page of log messages for each product into docs/troubleshooting, and their causes into
+// docs/troubleshooting.md. Run it with `node --import tsx`. `--check` only compares and exits 1 on a difference.
 import fs from 'node:fs';
 import path from 'node:path';
 import zlib from 'node:zlib';
@@ -10,6 +10,8 @@ import { vocabularyOf } from '../src/engine/workflows/doctor/log/vocabulary.ts';
 import { writeOrCheck } from './manifest.mjs';
 
 const CAPTURED = path.resolve(import.meta.dirname, '../fixtures/logs');
+const FOLDER = 'docs/troubleshooting';
+const GENERATED = "<!-- Generated from each product's log-messages.ts by `npm run docs`. Do not edit. -->";
 
 function capturedLines(product) {
   const below = (directory) =>
@@ -27,33 +29,50 @@ for (const { name, title, health } of PRODUCTS) {
   if (rules === undefined) continue;
   const seen = capturedLines(name).map((text) => vocabularyOf(rules).interpret({ text, level: null }).message);
   tables.push({
+    name,
     title,
     messages: rules.messages,
     seen,
     narrowed: rules.readings?.flatMap((each) => each.causes ?? []),
   });
 }
-// A message that several products share is listed once.
-const ownersOf = (message) => tables.filter(({ messages }) => messages.includes(message)).map(({ title }) => title);
-const groups = new Map();
-for (const message of new Set(tables.flatMap(({ messages }) => messages))) {
-  const title = new Intl.ListFormat('en-GB').format(ownersOf(message));
-  groups.set(title, [...(groups.get(title) ?? []), message]);
-}
-groups.set('Any product', [...SYSTEM_ERRORS, ...FAILED_STARTS]);
+const anyProduct = { name: 'any-product', title: 'any product', messages: [...SYSTEM_ERRORS, ...FAILED_STARTS] };
+const pages = [...tables, anyProduct];
 const seen = new Set(tables.flatMap((table) => table.seen));
 const causes = new Set([
   ...Object.values(sharedCauses),
   ...tables.flatMap(({ narrowed }) => narrowed ?? []),
-  ...[...groups.values()].flat().flatMap((each) => each.causes),
+  ...pages.flatMap(({ messages }) => messages).flatMap((each) => each.causes),
 ]);
 
-function messageTable([title, messages]) {
-  const rows = messages.map((message) => {
-    const links = message.causes.map(({ id }) => `[${id}](#${id})`).join(', ');
+function messagePage(page) {
+  const rows = [...new Set(page.messages)].map((message) => {
+    const links = message.causes.map(({ id }) => `[${id}](../troubleshooting.md#${id})`).join(', ');
     return `| \`${message.text.trim()}\` | ${links} | ${seen.has(message) ? 'seen' : 'read'} |`;
   });
-  return [`## ${title}`, '', '| message | possible causes | source |', '|---|---|---|', ...rows, ''];
+  return [
+    `# Log messages of ${page.title}`,
+    '',
+    GENERATED,
+    '',
+    page === anyProduct
+      ? 'These messages come from the operating system, systemd and common libraries. Each product has [its own page](../troubleshooting.md#messages).'
+      : `Search this page for your message, and then the [messages of any product](${anyProduct.name}.md).`,
+    '',
+    'In a message, `…` stands for any text. The most likely cause comes first. A message marked *seen* was logged by a',
+    'real server in the tests. One marked *read* is known only from a program, a report or documentation.',
+    '',
+    '| message | possible causes | source |',
+    '|---|---|---|',
+    ...rows,
+    '',
+  ];
+}
+
+/** The anchor keeps the links to a product's section of earlier releases working. */
+function pageLink({ name, title }) {
+  const anchor = title.toLowerCase().replaceAll(' ', '-');
+  return `- <a id="${anchor}"></a>[Messages of ${title}](troubleshooting/${name}.md)`;
 }
 
 function causeSection({ id, summary, check, repair, returns }) {
@@ -61,27 +80,33 @@ function causeSection({ id, summary, check, repair, returns }) {
   return [`### ${id}`, '', `${summary}.`, '', `- **Check:** ${check}.`, `- **Repair:** ${repair}.${command}`, ''];
 }
 
-const page = [
+const index = [
   '# Troubleshooting: from a log message to a repair',
   '',
-  "<!-- Generated from each product's log-messages.ts by `npm run docs`. Do not edit. -->",
+  GENERATED,
   '',
-  'Search this page for your message, or let [`doctor`](guide/2-diagnose.md) do it. With access to the hosts, it makes the checks',
-  'that tell the causes apart, and prints the commands for your cluster.',
+  'Look up your message on the page of its product, or let [`doctor`](guide/2-diagnose.md) do it. With access to the hosts, it',
+  'makes the checks that tell the causes apart, and prints the commands for your cluster.',
   '',
   '```sh',
   'raft-inspector doctor --log server.log',
   'raft-inspector doctor --host etcd-1,etcd-2,etcd-3',
   '```',
   '',
-  'In a message, `…` stands for any text. The most likely cause comes first. A message marked *seen* was logged by a',
-  'real server in the tests. One marked *read* is known only from a program, a report or documentation.',
+  '## Messages',
   '',
-  ...[...groups].flatMap(messageTable),
+  ...pages.map(pageLink),
+  '',
   '## Causes',
   '',
   'Each heading is the id that `doctor --json` gives in `data.diagnosis.cause`.',
   '',
   ...[...causes].sort((a, b) => (a.id < b.id ? -1 : 1)).flatMap(causeSection),
 ];
-writeOrCheck(new Map([['docs/troubleshooting.md', page.join('\n')]]), [], 'troubleshooting');
+const files = new Map([
+  [`${FOLDER}.md`, index.join('\n')],
+  ...pages.map((page) => [`${FOLDER}/${page.name}.md`, messagePage(page).join('\n')]),
+]);
+const present = fs.readdirSync(path.resolve(import.meta.dirname, '..', FOLDER)).map((name) => `${FOLDER}/${name}`);
+const stale = present.filter((file) => !files.has(file));
+writeOrCheck(files, stale, 'troubleshooting');
