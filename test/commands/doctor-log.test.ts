@@ -4,6 +4,7 @@ import path from 'node:path';
 import zlib from 'node:zlib';
 import { explainLog, type LogReport } from '../../src/engine/workflows/doctor/log/explain.ts';
 import { BIN, ensureBuilt, ROOT, runCli, runJson, runNode } from '../helpers/cli.ts';
+import { findCommand, GUIDE } from '../helpers/manual.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const captured = (product: string): string => path.join(ROOT, 'fixtures/logs', `${product}.txt`);
@@ -92,6 +93,12 @@ describe('doctor --log', () => {
     assert.equal(code, 3);
     assert.match(stdout, /Unconfirmed +Only the log was read/);
     assert.equal(stderr, 'Next: raft-inspector recover run --host <hosts>\nexit 3, findings\n');
+  });
+
+  it('prints the screen that the guide shows', () => {
+    const { line, screen } = findCommand(GUIDE.diagnose, /doctor --log/);
+    const { stdout, stderr } = runCli(['doctor', '--log', '-'], { input: /'(.*)'/.exec(line)![1]! });
+    assert.equal(stdout + stderr, screen);
   });
 
   it('exits with 0 for a fault that is over and an unexplained error, and shows both', () => {
