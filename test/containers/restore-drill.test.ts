@@ -53,6 +53,11 @@ async function pass(bed: ContainerBed, words: readonly string[]): Promise<void> 
 for (const engine of ['docker', 'podman'] as const)
   describe(`a restore drill of etcd in ${engine}`, function () {
     this.timeout(400_000);
+    // This has to come before the hook that ends the bed.
+    after(async () => {
+      isWriting = false;
+      await writer;
+    });
     const bed = useContainers(engine);
     const machine = () => bed().machines[0]!;
     let production: EtcdContainers;
@@ -100,11 +105,6 @@ for (const engine of ['docker', 'podman'] as const)
         scratch.names,
         ...checks.flatMap((check) => ['--check', check]),
       ]);
-    });
-
-    after(async () => {
-      isWriting = false;
-      await writer;
     });
 
     it('refuses the containers of production', async () => {
