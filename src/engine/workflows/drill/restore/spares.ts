@@ -2,6 +2,7 @@
 import { observeCluster } from '../../../cluster/observe.ts';
 import { judgeHolding, showsClientData, type SpareFacts } from '../../../cluster/spares.ts';
 import { mayHaveFiles } from '../../../cluster/view.ts';
+import { RefusedError } from '../../../errors.ts';
 import type { RecordedSpare } from '../../../model/cut-record.ts';
 import { answersWithoutCase } from '../../../operations/install/read-disk.ts';
 import { hostProbes, type SeenHost } from '../../../operations/observe/probes.ts';
@@ -36,8 +37,11 @@ export function describeSpare(spare: Spare): string {
   return `${spare.host.isRunning ? 'running' : 'stopped'}, ${holding[judgeHolding(spare)]}`;
 }
 
-export async function recordSpare({ host: { name, isRunning, server } }: Spare): Promise<RecordedSpare> {
+/** @throws {RefusedError} `target-in-use`, if it has got files since it was examined, as during a long download. */
+export async function recordSpare({ host: { name, isRunning, server }, disk }: Spare): Promise<RecordedSpare> {
   const { files, journals, keyFiles } = await listData(server.data);
+  if (disk === null && files.length > 0)
+    throw new RefusedError('target-in-use', `${name} has got data since it was examined`, 'Run the command again');
   return {
     host: name,
     dataDir: server.data.dataDir,
