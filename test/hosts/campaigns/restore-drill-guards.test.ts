@@ -138,6 +138,18 @@ describe('the guards of drill run restore', function () {
     await assertClean();
   });
 
+  it('does not call its copy deleted if somebody has removed its cut and its record', async () => {
+    const onOne = drill(['--identity', 'key.txt'], [4]);
+    const word = (await type<{ confirm: string }>(onOne, 0)).data.confirm;
+    const remove =
+      'rm -r /var/lib/raft-inspector/cut /run/raft-inspector-cut /etc/systemd/system/restore-drill-cut.service';
+    const check = ['--check', `ssh etcd-4 'sudo ${remove}'`];
+    const { restore } = (await type([...onOne, ...check, '--execute', '--confirm', word], 8)).data;
+    assert.deepEqual([restore?.cleanUp.isDone, await holdsCopy(4)], [false, true]);
+    assert.equal((await bed.tryRoot(4, 'systemctl is-active etcd')).stdout.trim(), 'inactive');
+    await bed.wipe(4);
+  });
+
   it('cleans up on a host that has no firewall, and says that the cut is not proven', async () => {
     await bed.root(4, 'cd /usr/sbin && rm -f nft iptables* ip6tables*');
     const onOne = drill(['--identity', 'key.txt'], [4]);

@@ -1,6 +1,7 @@
 // Removes the copy of a restore drill. It needs only what the targets show, so any operator can do it after a kill.
 import { refuseUsedSpares } from '../../../cluster/spares.ts';
-import { PartialError, UsageError } from '../../../errors.ts';
+import { InspectorError, PartialError, UsageError } from '../../../errors.ts';
+import { resultOrError } from '../../../live/failures.ts';
 import { type CutRecord, parseCutRecord, type RecordedSpare } from '../../../model/cut-record.ts';
 import { showList, showTime } from '../../../model/measure-words.ts';
 import type { Gate } from '../../../operations/change/gate.ts';
@@ -31,6 +32,12 @@ export interface Remains {
   readonly unnamed: readonly string[];
 }
 
+export interface CurrentDrill {
+  readonly runId: string;
+  /** False if no cut could be proven, so that none has to stand. */
+  readonly hasCut: boolean;
+}
+
 const MAY_BE_REAL =
   'A restore drill has run there, but this data is not proven to be its copy, so nothing is deleted. To keep it, run ' +
   'recover run on these targets, which removes what is left of the drill. If it is the copy, stop those servers, ' +
@@ -43,13 +50,16 @@ export function firstChangeId(runId: string): string {
 
 /**
  * It only reads.
- * @param uncutRunId The drill of this process, if it could make no cut that would have to stand.
+ * @param current The drill of this process, whose copy may be there even if its record is not.
  * @returns Null if the targets show no drill.
  * @throws {RefusedError} `target-in-use`, if there is data that is not proven to be the drill's.
  */
-export async function findRemains({ servers, access, cut }: CutTargets, uncutRunId?: string): Promise<Remains | null> {
+export async function findRemains(
+  { servers, access, cut }: CutTargets,
+  current?: CurrentDrill,
+): Promise<Remains | null> {
   const states = (await cut.read(servers)).filter(({ hasRemains }) => hasRemains);
-  if (states.length === 0) return null;
+  if (states.length === 0 && current === undefined) return null;
   const record = states.map((state) => parseCutRecord(state.record)).find((each) => each !== null) ?? null;
   const unnamed = (record?.spares ?? [])
     .map(({ host }) => host)
@@ -59,10 +69,10 @@ export async function findRemains({ servers, access, cut }: CutTargets, uncutRun
       const state = states.find(({ host }) => host === server.host.name);
       const isRecorded = record !== null && parseCutRecord(state?.record ?? null)?.runId === record.runId;
       const spare = isRecorded ? findSpare(record, server, unnamed) : undefined;
-      const isHeld = state?.stands === true || record?.runId === uncutRunId;
+      const isHeld = state?.stands === true || (current?.hasCut === false && record?.runId === current.runId);
       const isCopy =
         isRecorded && spare !== undefined && isHeld && (await holdsCopy(server.data, record.runId, spare.journals));
-      return { server, spare, isCopy, hasRemains: state !== undefined };
+      return { server, spare, isCopy, hasRemains: state !== undefined || current !== undefined };
     }),
   );
   const doubtful = found.filter(({ isCopy }) => !isCopy);
@@ -106,6 +116,7 @@ export async function removeRemains(
   { servers, cut }: CutTargets,
   gate: Gate,
   findServers: () => Promise<readonly HostServer[]>,
+  warn: (text: string) => void,
 ): Promise<void> {
   if (record === null || own.length === 0) return cut.lift(servers);
   // A member that still ran would send its data to one that has been emptied.
@@ -118,11 +129,14 @@ export async function removeRemains(
   await settleAll(
     restored.map(async ({ host, service }) => {
       const { spare } = own.find((each) => each.spare.host === host.name) ?? {};
-      // A server that cannot start alone, or at all, is left to its supervisor as it was before.
-      // The engine of a container is none: it does not start one that was stopped on request.
+      // Unlike Kubernetes, the engine of a container does not start one that was stopped on request.
       const isSupervised = service.release !== undefined && service.kind !== 'container';
       if (spare !== undefined && isSupervised) await service.release?.();
-      else if (spare?.wasRunning === true) await gate.start(host.name, service);
+      else if (spare?.wasRunning === true) {
+        // An empty server may have been failing before the drill too, and must not keep the cut in place.
+        const failure = await resultOrError(gate.start(host.name, service));
+        if (failure instanceof InspectorError) warn(`The empty server is not running again: ${failure.message}.`);
+      }
     }),
   );
   await cut.lift(restored);

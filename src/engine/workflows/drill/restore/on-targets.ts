@@ -19,7 +19,7 @@ import { settleAll } from '../../../system/parallel.ts';
 import { untilAborted } from '../../../system/wait.ts';
 import { listRunEvents } from '../../recover/report/from-run.ts';
 import { RestoreAttempt, type RestoreResult } from './attempt.ts';
-import { findRemains, firstChangeId, removeRemains, stopCopy } from './clean-up.ts';
+import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy } from './clean-up.ts';
 import { describeReached, type Download } from './download.ts';
 import { findTargets, type Located, planRestore, prepareRecovery, refuseOpenCut } from './plan.ts';
 import { CHECK_MS, type RestoreRequest, showAllowed, type Targets } from './request.ts';
@@ -202,19 +202,19 @@ class TargetDrill {
   }
 
   /** @param own Set if this command has made the copy, and has held the lock since. */
-  private async removeCopy(own?: { readonly runId: string; readonly hasCut: boolean }): Promise<void> {
+  private async removeCopy(own?: CurrentDrill): Promise<void> {
     const { gate } = this.change;
     this.calls.onRemains(true);
     await gate.confirmLock();
     const targets = await this.findServers();
-    const remains = await findRemains(targets, own?.hasCut === false ? own.runId : undefined).catch(
-      async (error: unknown) => {
-        // A copy that has lost its cut must not go on running.
-        if (own !== undefined && error instanceof RefusedError) await stopCopy(targets.servers, gate);
-        throw error;
-      },
-    );
-    if (remains !== null) await removeRemains(remains, targets, gate, async () => (await this.findServers()).servers);
+    const remains = await findRemains(targets, own).catch(async (error: unknown) => {
+      // A copy that has lost its cut must not go on running.
+      if (own !== undefined && error instanceof RefusedError) await stopCopy(targets.servers, gate);
+      throw error;
+    });
+    const findServers = async () => (await this.findServers()).servers;
+    if (remains !== null)
+      await removeRemains(remains, targets, gate, findServers, (text) => this.request.onWarning?.(text));
     this.calls.onRemains(false);
   }
 
