@@ -32,6 +32,12 @@ const PUT_RIGHT = 'Run the same command again, which first brings the cluster ba
 export const historyFlag = (summary = 'Directory of past runs') =>
   Flags.string({ helpValue: '<dir>', default: './drills/history', summary });
 
+/** The command that opens the report in `output`, or else makes one from the record. */
+export function openReportCommand({ drillId }: DrillRecord, recordFile: string, output: string | undefined): Command {
+  if (output !== undefined) return shellCommand('open', path.join(output, 'report.html'));
+  return command('drill report', [recordFile], { o: `report-${drillId}.html` });
+}
+
 interface DrillRequest {
   /** The name of a scenario, or a drill file. */
   readonly scenario: string;
@@ -255,10 +261,6 @@ export class DrillSession {
       .findRegressions(record, past.records)
       .map((regression) => finding('drill-regression', 'warn', describeRegression(regression), { fix }));
     const stored = this.storedValues();
-    const openReport =
-      flags.output === undefined
-        ? command('drill report', [recordFile], { o: `report-${record.drillId}.html` })
-        : shellCommand('open', path.join(flags.output, 'report.html'));
     return {
       data: record,
       findings: [
@@ -270,7 +272,14 @@ export class DrillSession {
       ],
       findingsDecide: false,
       exits: [history.drillExitCode(record), ...(down.length > 0 || hosts !== null ? [EXIT.partial] : [])],
-      next: down.length > 0 ? down : [record.verdict === 'could-not-run' || hosts !== null ? again : openReport],
+      next:
+        down.length > 0
+          ? down
+          : [
+              record.verdict === 'could-not-run' || hosts !== null
+                ? again
+                : openReportCommand(record, recordFile, flags.output),
+            ],
       *screen(style) {
         yield* drillScreen(record, history.runsBefore(record, past.records), style);
         // The start command is printed among the next steps, where it is not wrapped and can be pasted.

@@ -1,6 +1,5 @@
 // `drill run restore`: turns the flags into a request, and the result into an answer.
 import os from 'node:os';
-import path from 'node:path';
 import {
   DeclinedError,
   EXIT,
@@ -9,7 +8,7 @@ import {
   UnreachableError,
   UsageError,
 } from '../../engine/errors.ts';
-import { command, formatCommand, shellCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { formatCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { RESTORE_DRILL } from '../../engine/model/drill-names.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -43,7 +42,7 @@ import { drillScreen } from '../render/drill.ts';
 import { showInstruction } from '../render/new-member.ts';
 import { restorePlanScreen } from '../render/restore-plan.ts';
 import { findingLines } from '../render/screen.ts';
-import type { DrillSession } from './drill-session.ts';
+import { type DrillSession, openReportCommand } from './drill-session.ts';
 import { phaseLines } from './lab-frame.ts';
 
 type RestoreFlags = LiveFlagValues &
@@ -208,16 +207,12 @@ function answer(
     ...(hint === null ? [] : [finding('drill-ended', 'error', record.problem ?? '', { fix: hint })]),
     ...(isClean ? [] : [finding('copy-left', 'error', record.restore?.cleanUp.detail ?? '', { fix: left })]),
   ];
-  const openReport =
-    flags.output === undefined
-      ? command('drill report', [recordFile], { o: `report-${record.drillId}.html` })
-      : shellCommand('open', path.join(flags.output, 'report.html'));
   return {
     data: record,
     findings,
     findingsDecide: false,
     exits: [history.drillExitCode(record), ...(isClean ? [] : [EXIT.partial])],
-    next: [isClean ? openReport : repeat],
+    next: [isClean ? openReportCommand(record, recordFile, flags.output) : repeat],
     screen: (style) => [
       ...drillScreen(record, history.runsBefore(record, past.records), style),
       ...findingLines(findings, style),

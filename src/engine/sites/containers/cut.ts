@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { UsageError } from '../../errors.ts';
 import { CLEAR_FORECAST } from '../../model/forecast.ts';
 import { showList } from '../../model/measure-words.ts';
+import { settleAll } from '../../system/parallel.ts';
 import type { Cut, CutForecast, CutProof, CutRequest, CutServers, CutState } from '../cut/cut.ts';
 import { HostError } from '../host.ts';
 import type { HostServer } from '../servers/find-server.ts';
@@ -94,7 +95,7 @@ async function impose(servers: CutServers, _request: CutRequest, record: string)
   entranceTo(engine, network, host.image)
     .open()
     .catch(() => undefined);
-  await settle(
+  await settleAll(
     noted.map(async (target) => {
       // After the move, a server would wait for its dead connections until the engine kills it.
       if (hasProcess(target.container) && !isWithin(target)) await target.server.service.stop();
@@ -155,10 +156,10 @@ async function lift(servers: CutServers): Promise<void> {
   // A container without a fixed address could be given the one that another is about to ask for.
   const isFixed = ({ note }: Target): boolean =>
     note?.move?.from.some(({ flags }) => flags.some((flag) => /^--ip6?=/.test(flag))) === true;
-  await settle([...closed, ...targets.filter(isFixed).map(moveBack)]);
-  await settle(targets.filter((target) => !isFixed(target)).map(moveBack));
+  await settleAll([...closed, ...targets.filter(isFixed).map(moveBack)]);
+  await settleAll(targets.filter((target) => !isFixed(target)).map(moveBack));
   for (const [network, engine] of networks) await removeIfUnused(engine, network);
-  await settle(targets.map(({ engine, volumes }) => removeNotes(engine, volumes)));
+  await settleAll(targets.map(({ engine, volumes }) => removeNotes(engine, volumes)));
 }
 
 async function moveBack(target: Target): Promise<void> {
@@ -241,9 +242,4 @@ async function lookAt(place: Place): Promise<Target> {
 
 async function findTargets(servers: CutServers): Promise<Target[]> {
   return Promise.all((await findPlaces(servers)).map(lookAt));
-}
-
-/** Waits for all changes before it throws, so that none is still under way when the caller cleans up. */
-async function settle(changes: readonly Promise<void>[]): Promise<void> {
-  for (const result of await Promise.allSettled(changes)) if (result.status === 'rejected') throw result.reason;
 }

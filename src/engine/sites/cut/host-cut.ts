@@ -6,6 +6,7 @@ import { mergeForecasts } from '../../model/forecast.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { showList } from '../../model/measure-words.ts';
 import { orElse } from '../../system/or-else.ts';
+import { settleAll } from '../../system/parallel.ts';
 import { joinAddress } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { checkHost, type Host, HostError } from '../host.ts';
@@ -26,14 +27,8 @@ type Summary = Pick<HostCutPlan, 'probeAddress' | 'exceptions' | 'gap'>;
 
 const script = (name: string): string => shellScript(`sites/cut/shell/${name}.sh`);
 
-/** Like `Promise.all`, but nothing is still under way when it throws. */
-async function finishAll<T>(tasks: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(tasks);
-  return Promise.all(tasks);
-}
-
 async function plan(servers: CutServers, request: CutRequest): Promise<HostCutPlan[]> {
-  const surveys = await finishAll(servers.map((server) => surveyForCut(server, request)));
+  const surveys = await settleAll(servers.map((server) => surveyForCut(server, request)));
   const ofThisMachine = Object.values(orElse(() => os.networkInterfaces(), {}))
     .flatMap((addresses) => addresses ?? [])
     .filter(({ internal, address }) => !internal && !address.startsWith('fe80:'))
@@ -133,11 +128,11 @@ export const HOST_CUT: Cut = {
     const plans = await plan(servers, request);
     const [obstacle] = plans.flatMap(({ obstacles }) => obstacles);
     if (obstacle !== undefined) throw obstacle;
-    await finishAll(servers.flatMap(({ host }, at) => (plans[at] ? [imposeOn(host, plans[at], record)] : [])));
+    await settleAll(servers.flatMap(({ host }, at) => (plans[at] ? [imposeOn(host, plans[at], record)] : [])));
   },
 
   async probe(servers): Promise<CutProof> {
-    const probes = await finishAll(servers.map(({ host }) => probeFrom(host)));
+    const probes = await settleAll(servers.map(({ host }) => probeFrom(host)));
     const doubts = probes.flatMap(({ doubt }) => doubt ?? []);
     const addresses = showList([...new Set(probes.map(({ address }) => address))]);
     return {
@@ -147,9 +142,9 @@ export const HOST_CUT: Cut = {
     };
   },
 
-  read: (servers) => finishAll(servers.map(({ host }) => readState(host))),
+  read: (servers) => settleAll(servers.map(({ host }) => readState(host))),
 
   async lift(servers) {
-    await finishAll(servers.map(({ host }) => runTask(host, 'remove the cut', script('lift'))));
+    await settleAll(servers.map(({ host }) => runTask(host, 'remove the cut', script('lift'))));
   },
 };
