@@ -64,7 +64,7 @@ function readTokenFile(file: string): string | null {
 
 const warned = new Set<string>();
 
-/** It is no error, because a cluster may need no token. */
+/** This is not an error, because a cluster may not need a token. */
 function warnOfEmpty(file: string): null {
   if (!warned.has(file)) showWarning(`no token is sent: ${file} is empty`);
   warned.add(file);

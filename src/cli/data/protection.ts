@@ -75,7 +75,7 @@ export function* protectionLines({ checks, needs }: Protection, style: Style): L
   for (const need of needs) yield* hang(style, '  - ', need);
 }
 
-/** Without this, a mistyped path would only be told to start its backups. */
+/** Without this check, a mistyped path would only get the advice to start backups. */
 function checkDirectory(repo: string): DoctorCheck[] {
   if (findObjectStoreScheme(repo) !== null || pathExists(repo)) return [];
   return [wrong('repository', `the directory ${path.resolve(repo)} does not exist`, 'Check --repo')];

@@ -192,7 +192,7 @@ class Draft {
     });
   }
 
-  /** The words that are no arguments: those for which there is no room, and those that only a flag can take. */
+  /** The words that cannot be arguments, because there are too many or because only a flag takes them. */
   private takeStrays(): Argument[] {
     const isOfFlag = ({ text }: Argument): boolean => {
       const form = this.formOf(text);
@@ -224,7 +224,7 @@ class Draft {
     const isWorkload = isOfKubernetes && (form === 'name' || form === 'product');
     const main = ['bucket', 'product', 'workload'].includes(form) ? undefined : MAIN_VALUES[this.id];
     const candidates = isWorkload ? ['statefulset'] : [main ?? [], STRAY_WORDS[form].flags].flat();
-    // A name beside a cluster that is already named is more likely a member, for which there is no place.
+    // A name beside a cluster that is already named is more likely a member, which this command does not take.
     const isFree = (name: string): boolean =>
       LISTS.includes(name) ? !this.isClusterNamed || (count > 1 && this.flags.has(name)) : !this.flags.has(name);
     return candidates.find((name) => this.has(name) && isFree(name));
