@@ -15,7 +15,9 @@ const ms: Record<string, number> = {};
 try {
   for (const call of calls as (keyof typeof HOST_CUT)[]) {
     const startedAt = performance.now();
-    results[call] = await HOST_CUT[call](servers, request, RECORD);
+    results[call] = await (call === 'impose'
+      ? HOST_CUT.impose(servers, request, RECORD)
+      : HOST_CUT[call](servers, request));
     ms[call] = Math.round(performance.now() - startedAt);
   }
 } catch (error) {

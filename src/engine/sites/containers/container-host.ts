@@ -32,7 +32,7 @@ import { localAddresses, reachPublished, resolveHere, THIS_MACHINE } from './thi
 /** How the machine gets to an address that the container uses. */
 type Way =
   | { readonly kind: 'direct' | 'published'; readonly address: string }
-  | { readonly kind: 'relayed'; readonly address: string; readonly entrance: Entrance }
+  | { readonly kind: 'relayed'; readonly address: string; readonly entrance: Entrance; readonly startedAt: string }
   | { readonly kind: 'stopped' }
   | { readonly kind: 'unpublished'; readonly container: Inspected };
 
@@ -142,7 +142,7 @@ export class ContainerHost implements Host, Container {
 
   private async tryWay(way: Way, address: string, timeoutMs: number, options: ReachOptions): Promise<Reach> {
     if (way.kind === 'stopped') return 'closed';
-    if (way.kind === 'relayed') return (await tryConnection(way.entrance, way.address, timeoutMs)) ?? 'silent';
+    if (way.kind === 'relayed') return tryRelayed(way, timeoutMs, options);
     if (way.kind === 'published' && this.isLocal) return reachPublished(way.address, timeoutMs);
     if (way.kind !== 'unpublished') return this.machine.reach(way.address, timeoutMs, options);
     if (options.toForward === true) throw this.unpublished(way.container, address);
@@ -273,6 +273,7 @@ export class ContainerHost implements Host, Container {
       kind: 'relayed',
       address: joinAddress(host, port),
       entrance,
+      startedAt: container.State.StartedAt,
     });
     // Docker shows a gateway there that the machine does not have, and ports that are no longer published.
     if (cut !== null && engine.name === 'docker') return relayed(entranceTo(engine, cut.name, this.image), cut.address);
@@ -303,6 +304,20 @@ export class ContainerHost implements Host, Container {
       `Create the container with "--publish 127.0.0.1::${port}", or with the same under "ports" in its compose file`,
     );
   }
+}
+
+/** A trial costs as much as the connection that follows it, so that is made once for each start of a container. */
+async function tryRelayed(
+  { entrance, address, startedAt }: Extract<Way, { kind: 'relayed' }>,
+  timeoutMs: number,
+  { toForward }: ReachOptions,
+): Promise<Reach> {
+  const listener = `${address} ${startedAt}`;
+  if (toForward === true && entrance.answered.has(listener)) return 'open';
+  const answer = (await tryConnection(entrance, address, timeoutMs)) ?? 'silent';
+  if (answer === 'open') entrance.answered.add(listener);
+  else entrance.answered.delete(listener);
+  return answer;
 }
 
 /** The address that `--add-host` has given a name. */

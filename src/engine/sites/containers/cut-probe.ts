@@ -24,7 +24,12 @@ export function unproven(detail: string): CutProof {
   return { isProven: false, detail, exceptions: [] };
 }
 
-export async function probeNetworks(engine: Engine, networks: readonly string[], image: string): Promise<CutProof> {
+export async function probeNetworks(
+  engine: Engine,
+  networks: readonly string[],
+  image: string,
+  onIdle?: () => void,
+): Promise<CutProof> {
   const passing: Promise<Helper>[] = [];
   const start = (network: string): Promise<Helper> => {
     if (network.startsWith(DRILL_PREFIX)) return entranceTo(engine, network, image).open();
@@ -37,7 +42,9 @@ export async function probeNetworks(engine: Engine, networks: readonly string[],
     const place = async (network: string): Promise<Station> => locate(engine, await start(network));
     // Both engines take this word for their default network.
     const [outside, inside] = await Promise.all([place('bridge'), Promise.all(networks.map(place))]);
-    const proofs = await Promise.all(inside.map((station) => probeStation(station, outside)));
+    const probing = Promise.all(inside.map((station) => probeStation(station, outside)));
+    onIdle?.();
+    const proofs = await probing;
     const exceptions = [...new Set(proofs.flatMap((proof) => proof.exceptions))];
     const [first = unproven('the containers have no network')] = proofs;
     return proofs.find(({ isProven }) => !isProven) ?? { ...first, exceptions };

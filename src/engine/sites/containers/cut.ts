@@ -115,7 +115,7 @@ function draftNote({ container }: Target, kind: CutPlan['kind'], network: string
   };
 }
 
-async function probe(servers: CutServers): Promise<CutProof> {
+async function probe(servers: CutServers, _request: CutRequest, onIdle?: () => void): Promise<CutProof> {
   const targets = await findTargets(servers);
   const loose = targets.find((target) => !isWithin(target));
   const [first] = targets;
@@ -124,6 +124,7 @@ async function probe(servers: CutServers): Promise<CutProof> {
       first.engine,
       [...new Set(targets.flatMap(({ container }) => networksOf(container)))],
       first.host.image,
+      onIdle,
     );
   const plan = await planCut(targets);
   return unproven(

@@ -13,6 +13,8 @@ export const DRILL_PREFIX = 'raft-inspector-drill-';
 export class Entrance implements RelayPlace {
   private readonly relay = new Relay(this);
   private helper: Promise<Helper> | null = null;
+  /** The listeners that have answered, each as its address and the start of its container. */
+  readonly answered = new Set<string>();
 
   constructor(private readonly start: () => Promise<Helper>) {}
 

@@ -52,8 +52,11 @@ export interface Cut {
    * process, a restart of a server and a reboot: no server starts without it. This tool still reaches the servers.
    */
   impose(servers: CutServers, request: CutRequest, record: string): Promise<void>;
-  /** Tries connections from the network of each server. It sends nothing to the cluster of the backup. */
-  probe(servers: CutServers, request: CutRequest): Promise<CutProof>;
+  /**
+   * Tries connections from the network of each server. It sends nothing to the cluster of the backup.
+   * @param onIdle May be called once, when the probe only waits for answers that must not come.
+   */
+  probe(servers: CutServers, request: CutRequest, onIdle?: () => void): Promise<CutProof>;
   /**
    * It only reads, and is fast where there is no drill, because every `recover run` calls it.
    * @throws {InspectorError} If it cannot tell.

@@ -18,6 +18,7 @@ import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { untilAborted } from '../../../system/wait.ts';
 import { listRunEvents } from '../../recover/report/from-run.ts';
+import type { PreparedRun } from '../../recover/run/run.ts';
 import { RestoreAttempt, type RestoreResult } from './attempt.ts';
 import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy } from './clean-up.ts';
 import { describeReached, type Download } from './download.ts';
@@ -55,6 +56,8 @@ export async function restoreOnTargets(
 
 class TargetDrill {
   private isCut = false;
+  /** The recovery, if it was prepared while the probe waited. */
+  private prepared: PreparedRun | null = null;
 
   constructor(
     private readonly request: RestoreRequest,
@@ -91,15 +94,17 @@ class TargetDrill {
     }));
     await attempt.measure(async (backup) => {
       const { recorder } = attempt;
-      await recorder.phase('cut off', () => this.cutOff(attempt, spares));
+      await recorder.phase('cut off', () => this.cutOff(attempt, spares, backup));
       await recorder.phase('restore', () => this.recover(attempt, backup));
       await recorder.phase('check', () => this.check(attempt));
     });
+    await this.dropPrepared();
     if (this.isCut) await this.cleanUp(attempt);
     return attempt.end(calls.lastFollowUps);
   }
 
-  private async cutOff({ recorder, restore, runId }: RestoreAttempt, spares: readonly Spare[]): Promise<void> {
+  private async cutOff(attempt: RestoreAttempt, spares: readonly Spare[], backup: Download): Promise<void> {
+    const { recorder, restore, runId } = attempt;
     const { request } = this;
     const { servers, cut } = this.targets;
     const { gate } = this.change;
@@ -115,27 +120,34 @@ class TargetDrill {
     this.isCut = true;
     this.calls.onRemains(true);
     await cut.impose(servers, request, JSON.stringify(record));
-    const { isProven, detail, exceptions } = await cut.probe(servers, request);
+    const occupied = servers.filter(({ host }) =>
+      record.spares.some((each) => each.host === host.name && each.hadFiles),
+    );
+    let preparing: Promise<PreparedRun | null> | null = null;
+    // Preparing only reads, and is repeated if it fails here.
+    const onIdle = (): void => {
+      if (occupied.length === 0) preparing = this.prepare(attempt, backup, true).catch(() => null);
+    };
+    const { isProven, detail, exceptions } = await cut.probe(servers, request, onIdle).finally(async () => {
+      this.prepared = await preparing;
+    });
+    if (!isProven) await this.dropPrepared();
     restore.cut = { isProven, detail, allowed: isProven ? [...new Set([...showAllowed(request), ...exceptions])] : [] };
     recorder.check(CUT_CHECK, isProven || null, detail);
     const refusal = isProven ? null : refuseOpenCut(servers, request, detail);
     if (refusal !== null) throw refusal;
 
-    const occupied = servers.filter(({ host }) =>
-      record.spares.some((each) => each.host === host.name && each.hadFiles),
-    );
     await stopCopy(occupied, gate);
     await settleAll(
       occupied.map(({ host, data }) => gate.overwrite(host.name, () => setDataAside(data, firstChangeId(runId)))),
     );
   }
 
-  private async recover(attempt: RestoreAttempt, backup: Download): Promise<void> {
+  private prepare({ recorder, runId }: RestoreAttempt, backup: Download, isCutOff: boolean): Promise<PreparedRun> {
     const { request } = this;
-    const { recorder, restore, runId } = attempt;
-    const prepared = await prepareRecovery(request, this.targets, backup, {
+    return prepareRecovery(request, this.targets, backup, {
       runId,
-      isCutOff: restore.cut?.isProven === true,
+      isCutOff,
       within: this.change,
       // An interruption takes effect before the next step, or while a step waits.
       onEvent: (event) => {
@@ -148,6 +160,16 @@ class TargetDrill {
         request.onWait?.(text);
       },
     });
+  }
+
+  private async dropPrepared(): Promise<void> {
+    await this.prepared?.release();
+    this.prepared = null;
+  }
+
+  private async recover(attempt: RestoreAttempt, backup: Download): Promise<void> {
+    const { restore } = attempt;
+    const prepared = this.prepared ?? (await this.prepare(attempt, backup, restore.cut?.isProven === true));
     restore.reached = describeReached(backup, prepared.replay);
     const report = await prepared.execute();
     const { healthy, wanted } = report.voters;
