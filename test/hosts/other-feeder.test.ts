@@ -69,11 +69,12 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
     });
 
     if (product === 'etcd')
-      it('warns on a spare that serves an earlier copy', async () => {
+      it('counts a restore as a proof, and warns on a spare that serves an earlier copy', async () => {
         const restore = ['recover', 'run', ...bed().hostFlags([2]), '--repo', 'repo', '--json'];
         const { confirm } = envelopeOf<RunReport>(await bed().cli(restore)).data;
         const restored = await bed().cli([...restore, '--execute', '--confirm', String(confirm)]);
         assert.equal(restored.code, 0, restored.stdout);
+        assert.match((await bed().cli(['doctor', '--repo', 'repo'])).stdout, /a restore was last proven/);
         await bed().startService(1);
         for (let n = 0; n < 20; n++) await bed().put('later', String(n));
         const sinceMs = Date.now();

@@ -12,6 +12,7 @@ import { findBasis } from '../../src/engine/workflows/repository/attempts/basis.
 import { hideCommands } from '../../src/engine/workflows/repository/attempts/drill-evidence.ts';
 import { beginDrillAttempt, type DrillAttempt } from '../../src/engine/workflows/repository/attempts/drill.ts';
 import { writeAttempt } from '../../src/engine/workflows/repository/attempts/objects.ts';
+import { recordRestore } from '../../src/engine/workflows/repository/attempts/restore.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { readDamage } from '../../src/engine/workflows/repository/damage.ts';
 import { readProtection } from '../../src/engine/workflows/repository/protection/status.ts';
@@ -52,6 +53,44 @@ describe('restore drills in the history of a repository', () => {
   const read = () => readRepositoryHistory(store, () => 'again');
   const judge = async () => readProtection(store, await readCatalog(store));
   const verdict = async () => (await judge()).checks.find(({ name }) => name === 'restore')!;
+
+  describe('a real restore', () => {
+    const whole = {
+      stored: { sha256: DIGEST },
+      damage: [],
+      findings: [],
+      complete: { index: 5 },
+      knownEnd: { index: 5 },
+    };
+    const asOf = { index: 5, time: null, bound: 'exact' };
+    const restored = { path: 'a.snap', bytes: 0, takenAt: null, sha256: DIGEST, asOf, replayed: 0 };
+    const restore = (fetched: object, report: object = {}, isChosenPoint = false) =>
+      recordRestore(
+        store,
+        { ...whole, ...fetched } as never,
+        { state: 'done', product: 'etcd', startedAt: new Date().toISOString(), restored, ...report } as never,
+        { tool: '1', isChosenPoint },
+      );
+
+    it('counts as a proof, and not as a drill', async () => {
+      await rehearse(DAY_MS, 'failed');
+      assert.deepEqual(await restore({}), []);
+      assert.equal((await verdict()).ok, true);
+      const { records, findings } = await read();
+      assert.deepEqual([records.length, findings.map(({ rule }) => rule)], [1, ['real-restore']]);
+    });
+
+    it('proves nothing unless it has brought back the whole newest state', async () => {
+      await restore({}, { state: 'partial' });
+      await restore({}, { restored: undefined });
+      await restore({}, {}, true);
+      await restore({ stored: { sha256: 'another' } });
+      await restore({ knownEnd: { index: 6 } });
+      await restore({ complete: { index: 6 }, knownEnd: { index: 6 } });
+      await restore({ damage: [{ object: 'log/1', problem: 'is missing' }] });
+      assert.equal((await judge()).provenAt, null);
+    });
+  });
 
   it('gives the facts of the report back', async () => {
     const attempt = await begin();

@@ -28,12 +28,13 @@ export async function readRepositoryHistory(
   store: ObjectStore,
   repeat: (attempt: Attempt, isEncrypted: boolean) => string,
 ): Promise<RepositoryHistory> {
-  const [catalog, task, rehearsals, verifications, drills] = await Promise.all([
+  const [catalog, task, rehearsals, verifications, drills, restores] = await Promise.all([
     readCatalog(store),
     readTask(store, 'rehearsal'),
     readAttempts(store, 'rehearsal'),
     readAttempts(store, 'verification'),
     readAttempts(store, 'drill'),
+    readAttempts(store, 'restore'),
   ]);
   const basis = await findBasis(catalog);
   const older = listOlderAttempts(task, catalog, basis).filter(({ id }) => !rehearsals.some((each) => each.id === id));
@@ -65,6 +66,7 @@ export async function readRepositoryHistory(
     findings.push(
       warnOf(lastProof, 'drill-outdated', `does not count, because ${changeOf(lastProof)}`, again(lastProof)),
     );
+  if (restores[0] !== undefined) findings.push(describeRestore(restores[0]));
 
   // A repository is of one cluster, also where an attempt has failed before it knew the product.
   const engine =
@@ -82,6 +84,11 @@ export async function readRepositoryHistory(
     findings,
     outdated: new Set(proofs.filter((proof) => changeOf(proof) !== null).map(idOfAttempt)),
   };
+}
+
+function describeRestore(attempt: Attempt): Finding {
+  const message = `a real recovery restored this backup at ${showTime(startOf(attempt))}, which does not count as a drill`;
+  return finding('real-restore', 'info', message);
 }
 
 function warnOf(attempt: Attempt, rule: string, problem: string, command: string): Finding {

@@ -41,6 +41,14 @@ export interface FetchedBackup {
   readonly damage: readonly DamagedObject[];
 }
 
+/** What is damaged, or lost from the newest state if that was wanted. Null if the backup is whole. */
+export function findFlaw({ damage: [damaged], complete, knownEnd, findings }: FetchedBackup, isLatest: boolean) {
+  if (damaged !== undefined) return `${damaged.object} ${damaged.problem}`;
+  if (!isLatest) return null;
+  if (complete.index < knownEnd.index) return `entries ${complete.index + 1} to ${knownEnd.index} cannot be restored`;
+  return findings.some(({ rule }) => rule === 'earlier-history') ? 'the newest timeline cannot be restored' : null;
+}
+
 /**
  * Downloads the newest snapshot that leads to the target, and the log after it. Every command that restores from a
  * repository gets its state here.

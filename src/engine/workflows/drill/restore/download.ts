@@ -11,7 +11,7 @@ import { untilAborted } from '../../../system/wait.ts';
 import { describeStored } from '../../recover/run/restored-backup.ts';
 import type { RunBackup } from '../../recover/run/backup.ts';
 import { readExistingCatalog } from '../../repository/catalog.ts';
-import { fetchBackup, type FetchedBackup } from '../../repository/fetch.ts';
+import { fetchBackup, findFlaw } from '../../repository/fetch.ts';
 import type { ObjectStore } from '../../repository/object-store.ts';
 import { drawEntry, kindOfPoint } from './point.ts';
 import type { RestoreRequest } from './request.ts';
@@ -74,13 +74,6 @@ async function downloadFromRepository(request: RestoreRequest, store: ObjectStor
     completeAtMs: isLatest ? fetched.complete.atMs : (timelines[0]?.ranges[0]?.to.atMs ?? null),
     flaw: findFlaw(fetched, isLatest),
   };
-}
-
-function findFlaw({ damage: [damaged], complete, knownEnd, findings }: FetchedBackup, isLatest: boolean) {
-  if (damaged !== undefined) return `${damaged.object} ${damaged.problem}`;
-  if (!isLatest) return null;
-  if (complete.index < knownEnd.index) return `entries ${complete.index + 1} to ${knownEnd.index} cannot be restored`;
-  return findings.some(({ rule }) => rule === 'earlier-history') ? 'the newest timeline cannot be restored' : null;
 }
 
 export function describeReached({ snapshot }: Download, replay: Replay | undefined): DrillRestore['reached'] {

@@ -40,7 +40,12 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
   const wanted = { identity, timeline, beforeMs, until, ...readOptions(options) };
   const store = await openRepository(repo);
   const fetched = await fetchBackup(store, wanted);
-  return { snapshot: requireChecksum(fetched.snapshot.report, overrides), fetched, feed: await watchFeed(store) };
+  return {
+    snapshot: requireChecksum(fetched.snapshot.report, overrides),
+    fetched,
+    store,
+    feed: await watchFeed(store),
+  };
 }
 
 /** The backup as a file from which a salvage can take what a member has lost. */

@@ -11,11 +11,14 @@ import type { StartOptions } from '../../../operations/restart/start-server.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { WatchedFeed } from '../../repository/feed.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
+import type { ObjectStore } from '../../repository/object-store.ts';
 
 /** What `--snapshot` or `--repo` names. */
 export interface RunBackup {
   readonly snapshot: SnapshotFileReport | null;
   readonly fetched?: FetchedBackup;
+  /** The repository, if the run has opened it itself. */
+  readonly store?: ObjectStore;
   /** Set if a shipper was feeding the repository before the hosts were surveyed. */
   readonly feed?: WatchedFeed | undefined;
 }

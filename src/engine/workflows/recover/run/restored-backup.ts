@@ -1,6 +1,7 @@
-// The facts about a restored backup that a report has to give.
+// The facts about a restored backup that a report and the history of its repository have to give.
 import fs from 'node:fs';
-import type { RestoredBackup, StoredBackup } from '../../../model/run-report.ts';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { RestoredBackup, RunReport, StoredBackup } from '../../../model/run-report.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { stateOfSnapshot } from '../../../model/state-as-of.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
@@ -8,7 +9,10 @@ import type { RestoreReport } from '../../../operations/restore/restore.ts';
 import { digestOfFiles, fingerprintTree, hashFile } from '../../../system/tree.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import type { Course } from './course.ts';
-import type { RunOptions } from './options.ts';
+import type { RunBackup, RunOptions } from './options.ts';
+import { isRewind } from './target.ts';
+
+const RECORD_MS = 5000;
 
 /** @param file What was given to `--snapshot`, or its copy on this machine. */
 export async function describeStored(
@@ -45,4 +49,17 @@ export function describeRestored(
   // A server that applies the log only when it starts has not told the number of its keys yet.
   const state = replayed === 0 ? built.snapshot.state : built.replay?.state;
   return { ...stored, asOf: replay?.asOf ?? stateOfSnapshot(built.snapshot), replayed, keys: state?.keys ?? null };
+}
+
+/** The cluster is back by now, so a repository that is read-only, slow or gone costs only a warning. */
+export async function recordInRepository({ store, fetched }: RunBackup, report: RunReport, options: RunOptions) {
+  if (store === undefined || fetched === undefined) return;
+  const { recordRestore } = await import('../../repository/attempts/restore.ts');
+  const isChosenPoint = isRewind(options) || options.timeline !== undefined;
+  const recording = recordRestore(store, fetched, report, { tool: options.tool, isChosenPoint });
+  const findings = await Promise.race([recording.catch(() => null), delay(RECORD_MS, null, { ref: false })]);
+  if (findings?.length !== 0)
+    options.onWarning?.(
+      `The restore could not be recorded in ${store.location}, so doctor will not count it as a proof.`,
+    );
 }

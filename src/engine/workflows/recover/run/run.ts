@@ -32,6 +32,7 @@ import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse } from './report.ts';
+import { recordInRepository } from './restored-backup.ts';
 import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { findUnrecordedRebuild, followRecord } from './follow-record.ts';
 import { claimCluster, describeOtherChanges } from './other-changes.ts';
@@ -355,6 +356,7 @@ class Run {
       const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
       const report = { ...incident, risks: [...returned, ...incident.risks] };
       await keepReport(report, options.tool);
+      await recordInRepository(this.backup, report, options);
       return { ...report, changed: course.hosts.some(({ action }) => action !== 'keep') };
     } catch (error) {
       this.serversNow = await observeServers(course);

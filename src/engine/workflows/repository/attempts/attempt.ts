@@ -1,4 +1,4 @@
-// A verification, rehearsal or drill in the history of a repository, as docs/formats/repository-history.md describes it.
+// A verification, rehearsal, drill or real restore in the history of a repository, as docs/formats/repository-history.md describes it.
 import { hash } from 'node:crypto';
 import os from 'node:os';
 import { z } from 'zod';
@@ -8,7 +8,7 @@ import { nameByTime, timeInName } from '../record.ts';
 import { BASIS } from './basis.ts';
 import { DRILL_EVIDENCE, PLACE } from './drill-evidence.ts';
 
-export type AttemptKind = 'verification' | 'rehearsal' | 'drill';
+export type AttemptKind = 'verification' | 'rehearsal' | 'drill' | 'restore';
 
 /** `point` is the rehearsal or drill of a state that the operator chose, which says nothing about the newest one. */
 const MODES = ['scheduled', 'manual', 'point'] as const;
@@ -38,7 +38,8 @@ export const OWN_CHECK = 'check';
 export const ATTEMPT_LIMIT_MS = 6 * 3_600_000;
 
 const LAST_MS = 9_999_999_999_999;
-const NAME = /^history\/(verification|rehearsal|drill)\/\d{13}-(\d{8}T\d{9}Z-[0-9a-f]{8})\.([a-z]+)\.([a-z-]+)\.json$/;
+const NAME =
+  /^history\/(verification|rehearsal|drill|restore)\/\d{13}-(\d{8}T\d{9}Z-[0-9a-f]{8})\.([a-z]+)\.([a-z-]+)\.json$/;
 
 const count = z.int().nonnegative();
 

@@ -32,7 +32,7 @@ export interface Standing {
 }
 
 /**
- * The standing of the rehearsals includes the restore drills that say something about the backup.
+ * The standing of the rehearsals includes the real restores, and the drills that say something about the backup.
  * @param older Attempts that are not in the history, the newest first.
  * @param mode If given, the attempts of other modes are left out.
  */
@@ -52,7 +52,8 @@ export async function readStanding(
     kills: 0,
     failedDrill: null,
   };
-  const others = kind === 'rehearsal' ? merge(listAttempts(store, 'drill'), older) : older;
+  const others =
+    kind === 'rehearsal' ? merge(listAttempts(store, 'drill'), merge(listAttempts(store, 'restore'), older)) : older;
   for await (const name of merge(listAttempts(store, kind), others)) {
     if (name.mode === 'point' || name.mode !== (mode ?? name.mode) || isFuture(startOf(name), nowMs)) continue;
     let attempt = older.find((each) => each === name);
