@@ -135,6 +135,7 @@ export const SYSTEM_READINGS: readonly Reading[] = [
   {
     of: [causes.UNKNOWN],
     record: /^Error\b/,
+    isForLogAlone: true,
     summary: 'A command has failed, and the reason is not known',
     repair: 'Read the quoted error, and correct what it names. It does not show that a server has failed',
   },

@@ -21,6 +21,9 @@ export interface Cause {
   readonly remedy?: (site: RepairSite, logLine: string) => Remedy | null;
 }
 
+/** What is said about a cause. A `Cause` has the general sentences, and a `Reading` those for one case. */
+export type Advice = Pick<Cause, 'summary' | 'check' | 'repair'>;
+
 /** A server that runs directly on a host. */
 export interface RepairSite {
   /** How the host is reached. */
@@ -120,8 +123,8 @@ export type LogEvent =
   | 'served';
 
 /**
- * What the words of a record, or another record of its member, add to the cause of a known message. It is used where
- * only a log is read. The first reading that fits counts.
+ * What the words of a record, or another record of its member, add to the cause of a known message. The first reading
+ * that fits counts.
  */
 export interface Reading {
   /** It fits a record whose most likely cause is one of these. */
@@ -138,6 +141,8 @@ export interface Reading {
   readonly summary?: string;
   readonly check?: string;
   readonly repair?: string;
+  /** Set if it only says what the log leaves open, which a look at the server settles. */
+  readonly isForLogAlone?: true;
 }
 
 /** Explains records that a healthy server logs too. It is shown if no fault is open. */

@@ -15,7 +15,7 @@ import { productNamed } from '../../../src/engine/products/index.ts';
 import { checkWorkload } from '../../../src/engine/workflows/doctor/cluster/workload-checks.ts';
 import { diagnose, type Verdict } from '../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { findCourse, type HostFindings } from '../../../src/engine/workflows/doctor/diagnose/facts.ts';
-import { scanLastRun } from '../../../src/engine/workflows/doctor/log/scan.ts';
+import { scanLastRun } from '../../../src/engine/workflows/doctor/log/last-run.ts';
 import { connect, listMembers, observeWorld, probesOf } from './present.ts';
 import { lastOf, type Machine, type World } from './world.ts';
 

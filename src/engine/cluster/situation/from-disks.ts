@@ -264,16 +264,17 @@ function noSource(notes: Deliberation, { disks, outcome }: Ranking): Draft {
     const reason = barred === null ? (outcome.refused ?? 'it cannot be the source') : `it ${barred}`;
     return `${host.name}: ${fault ?? reason}`;
   });
-  return notes.conflict(
-    new NoSourceError(
-      faults.length === 0
-        ? `there is no data on ${showList(names(notes.hosts), 'or')}`
-        : `no host has usable data (${faults.join('; ')})`,
-      notes.facts.missing.length > 0
-        ? 'Run this again when another host is back, or restore a backup: add --snapshot <file>'
-        : 'Restore a backup: add --snapshot <file>',
-    ),
-  );
+  const isBlankEverywhere = faults.length === 0;
+  const reason = isBlankEverywhere
+    ? `there is no data on ${showList(names(notes.hosts), 'or')}`
+    : `no host has usable data (${faults.join('; ')})`;
+  const restore = 'restore a backup: add --snapshot <file>';
+  if (notes.facts.missing.length > 0)
+    return notes.conflict(new NoSourceError(reason, `Run this again when another host is back, or ${restore}`));
+  const hint = isBlankEverywhere
+    ? `If the cluster has never served, only start its servers: doctor says why one fails. If it has lost its data, ${restore}`
+    : 'Restore a backup: add --snapshot <file>';
+  return notes.conflict(new NoSourceError(reason, hint));
 }
 
 /** Returns the restore if the backup holds more than the source, and otherwise notes that it is not used. */

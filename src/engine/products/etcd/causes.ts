@@ -15,7 +15,7 @@ export const DIRECTORY_VANISHED: Cause = {
   repair:
     'Find what has moved, deleted or unmounted it, such as a restore under a running member or a cleaner of /tmp, ' +
     'and keep --data-dir in a permanent place. If the data still exists, put it back and start the member. ' +
-    'Otherwise replace it with etcdctl member remove and member add, or restore a snapshot if it was the only one',
+    'Otherwise let recover run replace it, or restore a snapshot if it was the only one',
   returns: 'restart',
 };
 

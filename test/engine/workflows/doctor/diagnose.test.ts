@@ -8,7 +8,7 @@ import { logRules as hashicorpRules } from '../../../../src/engine/products/hash
 import { diagnose } from '../../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { findCourse } from '../../../../src/engine/workflows/doctor/diagnose/facts.ts';
 import { judgeMounts } from '../../../../src/engine/workflows/doctor/host/server-checks.ts';
-import { scanLastRun } from '../../../../src/engine/workflows/doctor/log/scan.ts';
+import { scanLastRun } from '../../../../src/engine/workflows/doctor/log/last-run.ts';
 import { situationFor } from '../../cluster/described-hosts.ts';
 
 const RECOVER = 'raft-inspector recover run --host a,b,c';

@@ -53,6 +53,8 @@ describe('the connections between the servers', () => {
 const seen = (message: KnownMessage, line: string, peer: string | null = null) => ({
   message,
   causes: message.causes,
+  usualCause: message.causes[0],
+  advice: message.causes[0],
   line,
   peer,
   count: 5,

@@ -68,9 +68,8 @@ export const BITNAMI_READINGS: readonly Reading[] = [
     record: /already been bootstrapped/,
     clues: ['Starting etcd setup', '/bitnami/etcd', 'There is no data at all'],
     repair:
-      'Check that the pod has its volume, and that persistence.enabled is true. If its data is lost and the others ' +
-      'have a leader, remove its old entry with etcdctl member remove, and restart it with initialClusterState ' +
-      'existing (ETCD_INITIAL_CLUSTER_STATE), so that its script adds it again',
+      'Check that the pod has its volume, and that persistence.enabled is true. If its data is lost, let ' +
+      'recover run add it again as a new member',
   },
   {
     of: [causes.MAJORITY_LOST],

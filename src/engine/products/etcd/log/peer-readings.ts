@@ -67,8 +67,7 @@ export const PEER_READINGS: readonly Reading[] = [
     summary: 'The member has run before, and finds no data because --data-dir is not set',
     repair:
       'Point --data-dir at its earlier data, which is <name>.etcd in the working directory of that start. In a ' +
-      'container, keep it on a volume. If the data is gone, run etcdctl member remove and member add while the ' +
-      'others have a leader, and start it with --initial-cluster-state existing',
+      'container, keep it on a volume. If the data is gone, let recover run add it again as a new member',
   },
   {
     of: [causes.CUT_OFF, causes.MEMBER_DOWN, causes.MAJORITY_LOST],

@@ -4,9 +4,6 @@ import * as logged from '../../../model/log-causes.ts';
 import { certificateReadings, silentPeer, silentVoters } from '../../../model/system-readings.ts';
 import type { Reading } from '../../../model/troubles.ts';
 
-const ADD_AGAIN =
-  'remove the old member with etcdctl member remove, add it with etcdctl member add, and start it on an empty data directory with --initial-cluster-state existing';
-
 const RANCHER: readonly Reading[] = [
   {
     of: [causes.WRONG_JOIN_SETTINGS],
@@ -71,13 +68,13 @@ const MEMBERS: readonly Reading[] = [
     of: [causes.DATA_LOST],
     record: /already been bootstrapped|raft log corrupted|tocommit/,
     repair:
-      'If its disk is only unmounted or --data-dir is wrong, correct that. Otherwise, while the others have a ' +
-      `leader, ${ADD_AGAIN}`,
+      'If its disk is only unmounted or --data-dir is wrong, correct that. Otherwise let recover run add it ' +
+      'again as a new member',
   },
   {
     of: [causes.WRONG_JOIN_SETTINGS],
     record: /Peer URLs already exists|peerURL exists|member ID already exist/,
-    repair: `The cluster already has a member with that URL. If that has lost its data, ${ADD_AGAIN}`,
+    repair: 'The cluster already has a member with that URL. If that has lost its data, let recover run add it again',
   },
   {
     of: [causes.WRONG_JOIN_SETTINGS],
@@ -88,9 +85,7 @@ const MEMBERS: readonly Reading[] = [
   },
   {
     of: [causes.MEMBER_REMOVED],
-    repair:
-      'Set its data aside, add it with etcdctl member add, and start it with --initial-cluster-state existing. ' +
-      'If it was retired, leave it stopped',
+    repair: 'Let recover run set its data aside and add it as a new member. If it was retired, leave it stopped',
   },
   ...silentVoters([':2380: i/o timeout', ':2380: connect: no route to host']),
   {

@@ -102,6 +102,7 @@ export const SETTINGS_READINGS: readonly Reading[] = [
   {
     of: [causes.START_FAILED],
     record: /etcd\S*\.service/,
+    isForLogAlone: true,
     repair:
       'Read the last records of etcd itself with journalctl -u etcd --no-pager -n 100, because those of systemd ' +
       'give no reason. If there are none, run the command of ExecStart by hand as the user of the unit. Correct ' +

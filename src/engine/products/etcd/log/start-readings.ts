@@ -91,8 +91,7 @@ export const READINGS_OF_STARTS: readonly Reading[] = [
     check: 'It ends in the same way at every start, after a member was removed or a backup was restored',
     repair:
       'Keep a copy of its data, and try the latest patch release, because several have corrected this. If it ' +
-      'still fails, replace the member with etcdctl member remove and member add. If it is the last, restore a ' +
-      'snapshot',
+      'still fails, let recover run replace the member. If it is the last, restore a snapshot',
   },
   {
     of: [causes.BAD_SETTINGS],
@@ -167,10 +166,9 @@ export const READINGS_OF_STARTS: readonly Reading[] = [
     record: /[Cc]luster ID mismatch/,
     repair:
       'Find the member whose cluster id differs, with etcdctl endpoint status -w json. It was started with old ' +
-      'data, with --initial-cluster-state new, or with another --initial-cluster or token. Once you know which ' +
-      'cluster has the right data, set the data of the other aside, add it with etcdctl member add, and start ' +
-      'it with --initial-cluster-state existing. If the two are meant to be separate, keep both, and use etcdctl ' +
-      'member remove in the one that still lists the other',
+      'data, with --initial-cluster-state new, or with another --initial-cluster or token. recover run shows ' +
+      'what each cluster holds, and adds the other servers to the one that you keep. If the two are meant to be ' +
+      'separate, keep both, and use etcdctl member remove in the one that still lists the other',
   },
   {
     of: [causes.MAJORITY_LOST],

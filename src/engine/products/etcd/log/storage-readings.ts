@@ -83,11 +83,9 @@ export const STORAGE_READINGS: readonly Reading[] = [
     summary: 'The database of the member is missing, or is older than its last Raft snapshot',
     check: 'member/snap/db was deleted, replaced or not fully written, as after a power failure',
     repair:
-      'Keep a copy of the data directory, and delete no file in it. While the others have a leader, set it ' +
-      'aside and replace the member with etcdctl member remove and member add. If they are only stopped, start ' +
-      'them first. If no member has usable data, let recover plan salvage the copy, or restore a snapshot, ' +
-      'which loses the later writes. If this follows an upgrade from etcd 2, go back to the previous version, ' +
-      'and write one v3 key under 3.0 before upgrading further',
+      'Delete no file in the data directory. recover run replaces the member while the others have a leader, ' +
+      'and otherwise saves what its files still hold. If this follows an upgrade from etcd 2, go back to the ' +
+      'previous version, and write one v3 key under 3.0 before upgrading further',
   },
   {
     of: [causes.DATA_DAMAGED],
@@ -95,28 +93,25 @@ export const STORAGE_READINGS: readonly Reading[] = [
     summary: 'The write-ahead log has a record that is cut off, or is larger than this release reads',
     repair:
       'Keep a copy of the data directory, and try the latest patch release, which reads large records and ' +
-      'repairs a torn last one. If it still fails, replace the member with etcdctl member remove and member add ' +
-      'while the others have a leader. If they are only stopped, start them first. If no member has usable ' +
-      'data, let recover plan salvage the copy, or restore a snapshot, which loses the later writes',
+      'repairs a torn last one. If it still fails, recover run replaces the member while the others have a ' +
+      'leader, and otherwise saves what its files still hold',
   },
   {
     of: [causes.DATA_DAMAGED],
     record: /\bwal(?:pb)?: |(?:read|repair|open) wal/i,
     summary: 'The write-ahead log of the member is damaged or incomplete',
     repair:
-      'Set its data aside if the others have a leader, and replace the member with etcdctl member remove and ' +
-      'member add. Check that its disk has space, and delete no single file of the log. If it is the last ' +
-      'member, keep a copy of its data, and let recover plan say what its database still holds, which is often ' +
-      'newer than the last backup',
+      'Check that its disk has space, and delete no file of the log. recover run replaces the member while the ' +
+      'others have a leader, and otherwise saves what its files still hold, which is often more than the last ' +
+      'backup',
   },
   {
     of: [causes.DATA_DAMAGED],
     record: /freepages|freelist|already freed|self identifies|page type|open database/,
     repair:
-      'Keep a copy of the data directory. While the others have a leader, set the data aside and replace the ' +
-      'member with etcdctl member remove and member add. If they are only stopped, start them first. If no ' +
-      'member has usable data, let recover plan salvage the copy, or restore a snapshot, which loses the later ' +
-      'writes. If it follows a power failure, check that the disk or the hypervisor honours syncs',
+      'Delete no file in the data directory. recover run replaces the member while the others have a leader, ' +
+      'and otherwise saves what its files still hold. If this follows a power failure, check that the disk or ' +
+      'the hypervisor honours syncs',
   },
   {
     of: [causes.OUT_OF_MEMORY],

@@ -7,7 +7,8 @@ import { type Command, formatCommand, type ToolCommand, withFlags } from '../../
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import { counted } from '../../../model/measure-words.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
-import type { Fault, HostFindings } from './facts.ts';
+import { type Fault, type HostFindings, returnOf } from './facts.ts';
+import { failsToStart } from '../host/server-checks.ts';
 import { loggedAbout } from './peer-logs.ts';
 import { faultOfCheck } from './pod-fault.ts';
 import { remedyCommand } from './remedy.ts';
@@ -56,6 +57,9 @@ const CAUSE_OF_DISPUTE: Partial<Record<Dispute['about'], Cause>> = {
 const REMEDY_APPLIED =
   'the usual repair has been made. If the server has been started since, something else has the same effect';
 
+const NO_DATA =
+  'no host has data yet, so the next start is a first one. If the cluster has served before, find its data first';
+
 /**
  * Chooses the one fault to repair first. Whatever brings a server back on its own data comes before a recovery, which
  * may lose writes. The result depends only on the facts.
@@ -82,7 +86,12 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   if (first === undefined) return findUnready(facts) ?? ofCluster(facts);
   if (general === causes.MAJORITY_LOST && all.every(mayBePeerFault) && hostFindings.length < countVoters(facts))
     return ofCluster(facts);
+  return ofServers(first, all, facts);
+}
 
+/** Names the servers that have the most urgent fault, and mentions the faults of the others. */
+function ofServers(first: ServerFault, all: readonly ServerFault[], facts: DiagnosisFacts): Verdict {
+  const { hostFindings } = facts;
   // The servers that call one with a wrong certificate log that too.
   const own = all.filter(
     (each) => mayBePeerFault(first) || !isAboutTls(first.cause) || !mayBePeerFault(each) || !isAboutTls(each.cause),
@@ -97,19 +106,21 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
     ...working.flatMap(({ host, checks }) =>
       checks.some(({ cause }) => cause === first.cause) ? `${host} has the same fault, but still works` : [],
     ),
-    ...others.map((each) => `${hostOf(each)} has another fault: ${each.cause.summary}`),
+    ...others.map(describeOther),
+    ...(isFirstStart(facts, first) ? [NO_DATA] : []),
   ];
   const repair = same.every((each) => each.repair === first.repair)
     ? first.repair
     : same.map((each) => `On ${hostOf(each)}: ${each.repair ?? each.cause.repair}`).join('. ');
-  const diagnosis = toDiagnosis({ ...first, evidence, repair }, same.map(hostOf));
+  const summary = same.every((each) => each.summary === first.summary) ? first.summary : undefined;
+  const diagnosis = toDiagnosis({ ...first, summary, evidence, repair }, same.map(hostOf));
   const isUnexplained = same.every((each) => each.isUnexplained === true);
   const ownRepair = first.cause === causes.START_FAILED ? diagnosis.repair : repair;
   return {
     diagnosis: isUnexplained
       ? admitUnknown(diagnosis, hostFindings, ownRepair)
       : withPeerLogs(diagnosis, same, hostFindings),
-    next: repairs(same, first.cause, facts, all),
+    next: repairs(same, first, facts, all),
   };
 }
 
@@ -138,7 +149,7 @@ function findLostNodes({ situation, recover }: DiagnosisFacts, all: readonly Ser
   if (!situation.isKnown || situation.value.dispute?.about !== 'nodes') return null;
   const { dispute, summary, conflict } = situation.value;
   const others = all.filter((each) => !dispute.hosts.includes(hostOf(each)));
-  const evidence = [summary, ...others.map((each) => `${hostOf(each)} has another fault: ${each.cause.summary}`)];
+  const evidence = [summary, ...others.map(describeOther)];
   // A sealed server may only need its keys to follow a leader on those nodes.
   const unsealing = others.flatMap(({ cause, command }) => (cause === causes.SEALED ? (command ?? []) : []));
   return {
@@ -201,7 +212,7 @@ function urgency(fault: ServerFault): number {
   if (mayBePeerFault(fault)) return isAboutTls(cause) ? 4 : 2;
   if (cause === causes.SEALED || cause === causes.STOPPED) return 1;
   const hasCommand = cause === causes.POD_UNSCHEDULABLE && fault.command != null;
-  return cause.returns === 'restart' || cause.returns === 'itself' || hasCommand ? 0 : 3;
+  return ['restart', 'itself'].includes(returnOf(fault)) || hasCommand ? 0 : 3;
 }
 
 /** A running server also logs the faults of the servers and clients that call it. */
@@ -212,6 +223,10 @@ function mayBePeerFault({ unconfirmed, isUnexplained, cause, findings }: ServerF
 
 function hostOf({ findings }: ServerFault): string {
   return findings.host;
+}
+
+function describeOther(fault: ServerFault): string {
+  return `${hostOf(fault)} has another fault: ${fault.summary ?? fault.cause.summary}`;
 }
 
 function evidenceOf(fault: ServerFault): string[] {
@@ -225,10 +240,10 @@ function countVoters({ list, hostFindings }: DiagnosisFacts): number {
 }
 
 function toDiagnosis(
-  { cause, evidence, repair = cause.repair, unconfirmed = [] }: Fault,
+  { cause, evidence, summary = cause.summary, repair = cause.repair, unconfirmed = [] }: Fault,
   servers: string[],
 ): Diagnosis {
-  return { cause: cause.id, summary: cause.summary, servers, evidence, repair: repair || cause.repair, unconfirmed };
+  return { cause: cause.id, summary, servers, evidence, repair: repair || cause.repair, unconfirmed };
 }
 
 function ofCluster(facts: DiagnosisFacts): Verdict {
@@ -240,7 +255,7 @@ function ofCluster(facts: DiagnosisFacts): Verdict {
   const isBlind =
     hostFindings.length === 0 && (list?.leader == null || down.length > 0 || fault.isUnexplained === true);
   const blind = isBlind
-    ? ['No host was examined. With --host or --statefulset, the disks and logs show the reason.']
+    ? ['No host was examined. With --host, --container or --statefulset, the disks and logs show the reason.']
     : [];
   const isDiverged = fault.cause === causes.DIVERGED;
   const election = situation.isKnown && situation.value.dispute?.about === 'election' ? [situation.value.summary] : [];
@@ -266,11 +281,13 @@ function isForRecovery({ cause }: Fault, { list, hostFindings, cluster }: Diagno
  */
 function repairs(
   faults: readonly ServerFault[],
-  cause: Cause,
-  { list, hostFindings, recover }: DiagnosisFacts,
+  first: ServerFault,
+  facts: DiagnosisFacts,
   all: readonly ServerFault[],
 ): Command[] {
-  const { returns } = cause;
+  const { list, hostFindings, recover } = facts;
+  const { cause } = first;
+  const returns = returnOf(first);
   const { quorum } = toleranceOf(list?.members ?? []);
   const isCounted = ({ member }: HostFindings): boolean => list?.leader != null && member?.healthy === true;
   const healthy = hostFindings.filter((each) => isCounted(each) && findFault(each, list) === null);
@@ -286,16 +303,32 @@ function repairs(
       return restarts && findings.restart !== null ? [command, findings.restart] : [command];
     }),
   );
+  if (isFirstStart(facts, first)) return [...commands, ...inOneLine(faults.flatMap(plainStart))];
   if (commands.length > 0) return returns === 'itself' ? commands : [...commands, recover];
   // No server has to be started or replaced, so `recover run` has nothing to do.
   return cause === causes.AUDIT_BLOCKED ? [] : [withReplacements(recover, all)];
 }
 
+/**
+ * Whether a server has failed before any host got data. `recover run` then has nothing to start from. A disk that is
+ * not mounted, or a recovery that was left unfinished, may only hide the data.
+ */
+function isFirstStart({ list, hostFindings }: DiagnosisFacts, fault: ServerFault): boolean {
+  const { cause, findings } = fault;
+  if (findings.server === null || !failsToStart(findings.server) || cause === causes.NOT_MOUNTED) return false;
+  const isNew = (each: HostFindings): boolean => each.isBlank && leftoversOf(each).length === 0;
+  return list?.leader == null && ['restart', 'itself'].includes(returnOf(fault)) && hostFindings.every(isNew);
+}
+
+/** A supervisor that keeps trying, as Kubernetes does, needs no command. */
+function plainStart({ findings: { server, start, restart } }: ServerFault): Command[] {
+  const command = server?.isRunning === true ? null : (start ?? restart);
+  return command === null ? [] : [command];
+}
+
 /** The run deals with every host, and would fail on the start of any that cannot use its data. */
 function withReplacements(recover: DiagnosisFacts['recover'], all: readonly ServerFault[]): Command {
-  const spare = all.filter(
-    (each) => each.cause.returns === 'replace' && !mayBePeerFault(each) && isSpare(each.findings),
-  );
+  const spare = all.filter((each) => returnOf(each) === 'replace' && !mayBePeerFault(each) && isSpare(each.findings));
   return spare.length === 0 ? recover : withFlags(recover, { replace: spare.map(hostOf).join(',') });
 }
 

@@ -8,6 +8,8 @@ import type { MemberReport } from '../../../model/member-report.ts';
 import type { Cause, RepairSite } from '../../../model/troubles.ts';
 import type { PodState } from '../../../model/workload.ts';
 import type { ServerFacts } from '../host/server-checks.ts';
+import { describeAlternative } from '../log/explain.ts';
+import type { ExplainedSighting } from '../log/readings.ts';
 import type { LinkFindings } from './links.ts';
 
 export interface PlannedRepair extends Pick<HostDecision, 'action' | 'relation'>, Pick<Decision, 'renewsLog'> {
@@ -74,11 +76,31 @@ export interface HostFindings extends LinkFindings {
 export interface Fault {
   readonly cause: Cause;
   readonly evidence: readonly string[];
-  /** Advice for this case, which is more exact than that of the cause. */
+  /** These two are sentences for this case, which are more exact than those of the cause. */
+  readonly summary?: string | undefined;
   readonly repair?: string | undefined;
   /** The command that removes the cause, if that takes no decision. */
   readonly command?: Command | null | undefined;
   readonly unconfirmed?: readonly string[];
   /** Set if the cause is only a symptom, and nothing has shown its reason. */
   readonly isUnexplained?: boolean;
+  /** Set if the server comes back in another way than its cause says. */
+  readonly returns?: Cause['returns'];
+}
+
+export function returnOf({ cause, returns = cause.returns }: Fault): Cause['returns'] {
+  return returns;
+}
+
+/** The fault that a record shows. What has to be corrected before a start remains so, whatever reason its words give. */
+export function faultFromLog({ causes, advice, usualCause }: ExplainedSighting, evidence: readonly string[]): Fault {
+  const [cause, ...others] = causes;
+  return {
+    cause,
+    summary: advice.summary,
+    repair: advice.repair,
+    evidence,
+    unconfirmed: ['Only the log shows this cause.', ...others.map(describeAlternative)],
+    ...(usualCause.returns === 'restart' && { returns: 'restart' }),
+  };
 }

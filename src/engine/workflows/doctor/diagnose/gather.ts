@@ -287,7 +287,7 @@ function describeSite(
 async function sumSharedFiles({ found, member }: Examined, all: readonly Examined[]): Promise<string | undefined> {
   const site = describeSite(found, member);
   const seen = all.flatMap(({ facts }) => facts?.server.lastRun?.sightings ?? []);
-  const remedies = site === null ? [] : seen.map(({ message, line }) => message.causes[0].remedy?.(site, line));
+  const remedies = site === null ? [] : seen.map(({ causes, line }) => causes[0].remedy?.(site, line));
   const files = remedies.find((remedy) => remedy != null && 'copies' in remedy)?.copies;
   if (files === undefined) return undefined;
   const sums = await unlessFailed(found.host.run('cd "$1" && shift && sha256sum "$@"', [found.data.dataDir, ...files]));

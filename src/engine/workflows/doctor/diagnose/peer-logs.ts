@@ -3,14 +3,14 @@ import { CUT_OFF } from '../../../model/causes.ts';
 import { CANNOT_CATCH_UP, NAME_UNRESOLVED } from '../../../model/log-causes.ts';
 import type { Cause } from '../../../model/troubles.ts';
 import { addressOf } from '../../../system/route.ts';
-import { describeAlternative } from '../log/explain.ts';
-import { isAboutTls, REPEATS, type Sighting } from '../log/scan.ts';
-import type { Fault, HostFindings } from './facts.ts';
+import type { ExplainedSighting } from '../log/readings.ts';
+import { isAboutTls, REPEATS } from '../log/scan.ts';
+import { type Fault, faultFromLog, type HostFindings } from './facts.ts';
 
 /** No connection that is tried shows these. */
 const REASONS: readonly Cause[] = [NAME_UNRESOLVED, CANNOT_CATCH_UP];
 
-export interface PeerSighting extends Sighting {
+export interface PeerSighting extends ExplainedSighting {
   /** The host whose log has it. */
   readonly host: string;
 }
@@ -39,12 +39,7 @@ export function findInPeerLogs(findings: HostFindings, all: readonly HostFinding
   const hasAnswered = ['serving', 'no-leader', 'sealed', 'empty'].includes(findings.server?.state?.state ?? '');
   const explains = (cause: Cause): boolean =>
     cause === CUT_OFF ? findings.linksTried !== 'all' : isAboutTls(cause) || REASONS.includes(cause);
-  const seen = loggedAbout(findings, all).find(({ count, causes }) => count >= REPEATS && explains(causes[0]));
+  const seen = loggedAbout(findings, all).find(({ count, usualCause }) => count >= REPEATS && explains(usualCause));
   if (seen === undefined || !hasAnswered || findings.server?.state?.isMute === true) return null;
-  const [cause, ...others] = seen.causes;
-  return {
-    cause,
-    evidence: [`the log of ${seen.host} says about it: ${seen.line}`],
-    unconfirmed: ['Only the log shows this cause.', ...others.map(describeAlternative)],
-  };
+  return faultFromLog(seen, [`the log of ${seen.host} says about it: ${seen.line}`]);
 }

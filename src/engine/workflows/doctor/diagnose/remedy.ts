@@ -44,7 +44,7 @@ function startCommand({ start, course }: HostFindings): Command | null {
 }
 
 function findRemedy(cause: Cause, { site, server }: HostFindings): Remedy | null {
-  const logged = server?.lastRun?.sightings.find(({ message }) => message.causes.includes(cause));
+  const logged = server?.lastRun?.sightings.find(({ causes }) => causes.includes(cause));
   // A server that still runs after a fatal message has only failed to reload its settings.
   if (site === null || (logged?.message.weight === 'fatal' && server?.isRunning === true)) return null;
   return cause.remedy?.(site, logged?.line ?? '') ?? null;

@@ -6,11 +6,11 @@ import { formatCommand } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { Cause } from '../../../model/troubles.ts';
 import { CAUSE_OF_STATE, failsToStart, type ServerFacts } from '../host/server-checks.ts';
-import { describeAlternative } from '../log/explain.ts';
+import { chooseFirst, type ExplainedSighting } from '../log/readings.ts';
 import { isAboutTls, REPEATS, type Sighting } from '../log/scan.ts';
 import { findAuditFault } from './audit-file.ts';
 import { findConflict } from './compare-servers.ts';
-import type { Fault, HostFindings } from './facts.ts';
+import { type Fault, faultFromLog, type HostFindings, returnOf } from './facts.ts';
 import { findInPeerLogs } from './peer-logs.ts';
 import { findPodFault } from './pod-fault.ts';
 
@@ -169,8 +169,9 @@ function whileServing(findings: HostFindings, server: ServerFacts, list: MemberL
     return { cause: causes.CUT_OFF, evidence: brokenLinks };
   // A member can receive entries and still not find its leader, which Consul and Nomad look up by gossip.
   const missesLeader = server.lastRun?.sightings.some(({ message }) => message.causes.includes(causes.MAJORITY_LOST));
-  const fault = failsRequests === true && (missesLeader === true || list === null) ? fromLog(findings, server) : null;
-  return fault === null || isAboutTls(fault.cause) ? null : fault;
+  if (failsRequests !== true || (missesLeader !== true && list !== null)) return null;
+  const seen = findTelling(findings, server);
+  return seen === undefined || isAboutTls(seen.usualCause) ? null : fromLog(findings, server);
 }
 
 /**
@@ -180,7 +181,7 @@ function whileServing(findings: HostFindings, server: ServerFacts, list: MemberL
 function isConsequence(checked: Fault | null, suggested: Fault | null): boolean {
   if (checked?.isUnexplained === true) return suggested !== null;
   const isUnlisted = checked?.cause === causes.WRONG_IDENTITY || checked?.cause === causes.MEMBER_REMOVED;
-  return isUnlisted && suggested?.cause.returns === 'restart' && suggested.isUnexplained !== true;
+  return isUnlisted && suggested !== null && returnOf(suggested) === 'restart' && suggested.isUnexplained !== true;
 }
 
 function quote({ line }: Sighting): string {
@@ -236,7 +237,7 @@ const RETURNS_AS_IT_IS: readonly Cause[] = [causes.STOPPED, causes.SEALED];
 
 /** Corrects a fault by what the comparison of the disks has shown. */
 function withCourse(fault: Fault | null, { course, brokenLinks }: HostFindings): Fault | null {
-  if (course === undefined || fault?.cause.returns === 'restart') return fault;
+  if (course === undefined || (fault !== null && returnOf(fault) === 'restart')) return fault;
   const { action, relation, atRisk } = course;
   // Repairing the network would bring a server with other data together with the cluster.
   if (brokenLinks.length > 0 && relation !== 'copy' && relation !== 'forked') return fault;
@@ -255,12 +256,14 @@ function withCourse(fault: Fault | null, { course, brokenLinks }: HostFindings):
   return { ...fault, repair: 'Leave its start to recover run, which keeps a copy of its data first', command: null };
 }
 
-function fromLog({ checks, brokenLinks, member, unseal, pod }: HostFindings, server: ServerFacts): Fault | null {
+/** The record in the log of a server that best explains why it does not serve. */
+function findTelling(findings: HostFindings, server: ServerFacts): ExplainedSighting | undefined {
+  const { checks, brokenLinks, member, unseal, pod } = findings;
   const hasFailed = failsToStart(server);
   const { state } = server.state ?? {};
-  if (!hasFailed && (!server.isRunning || brokenLinks.length > 0 || state === 'denied')) return null;
-  const explains = ({ count, message }: Sighting): boolean => {
-    const [{ weight }, [cause]] = [message, message.causes];
+  if (!hasFailed && (!server.isRunning || brokenLinks.length > 0 || state === 'denied')) return undefined;
+  const explains = ({ count, message, usualCause: cause }: ExplainedSighting): boolean => {
+    const { weight } = message;
     if (cause === causes.AUDIT_BLOCKED || hasPassed(cause, checks)) return false;
     if (weight === 'fatal') return hasFailed || (cause !== causes.START_FAILED && !isOfOtherFile(cause, checks));
     if (message.topic === 'client') return false;
@@ -270,16 +273,18 @@ function fromLog({ checks, brokenLinks, member, unseal, pod }: HostFindings, ser
     if (isAboutTls(cause)) return count >= REPEATS && state !== 'sealed';
     return cause !== causes.MEMBER_REMOVED || member === undefined;
   };
-  const sightings = server.lastRun?.sightings ?? [];
-  const seen = sightings.find(explains);
+  return chooseFirst(server.lastRun?.sightings.filter(explains) ?? []);
+}
+
+function fromLog(findings: HostFindings, server: ServerFacts): Fault | null {
+  const seen = findTelling(findings, server);
   if (seen === undefined) return null;
-  const [cause, ...others] = seen.message.causes;
+  const [cause] = seen.causes;
+  if (cause !== causes.START_FAILED || seen.hasReason)
+    return faultFromLog(seen, failsToStart(server) ? [] : [quote(seen)]);
   // That a start has failed says nothing new if its reason has been removed since.
-  if (cause === causes.START_FAILED && sightings.some(({ message }) => hasPassed(message.causes[0], checks)))
-    return null;
-  if (cause === causes.START_FAILED || cause === causes.UNKNOWN) return { cause, evidence: [], isUnexplained: true };
-  const unconfirmed = ['Only the log shows this cause.', ...others.map(describeAlternative)];
-  return { cause, evidence: hasFailed ? [] : [quote(seen)], unconfirmed };
+  if (server.lastRun?.sightings.some(({ usualCause }) => hasPassed(usualCause, findings.checks))) return null;
+  return { cause, evidence: [], isUnexplained: true };
 }
 
 /** A server that runs may be refused any file, and that says nothing about its data if the owners there are right. */

@@ -10,7 +10,8 @@ import type { Cause } from '../../../model/troubles.ts';
 import type { Product } from '../../../products/product.ts';
 import type { MountTables } from '../../../sites/examine/kernel.ts';
 import { reasonInLog } from '../../../sites/services/server-log.ts';
-import { type LastRun, scanLastRun } from '../log/scan.ts';
+import { type LastRun, scanLastRun } from '../log/last-run.ts';
+import { chooseFirst } from '../log/readings.ts';
 import type { RescueFacts } from './lost-files.ts';
 
 export const LOG_LINES = 400;
@@ -71,18 +72,18 @@ export function judgeServer(server: ServerFacts, rechecked: readonly Cause[] = [
   if (lastRun !== null && failsToStart(server)) checks.push(judgeEnd(lastRun, rechecked));
   else if (server.isRunning) checks.push(judgeState(server.state));
   const lasting = lastRun?.sightings.find(({ message }) => message.weight === 'lasting');
-  const [cause] = lasting?.causes ?? [];
-  if (lasting && cause) checks.push(causedBy(cause, warning('log', lasting.line, cause.repair)));
+  if (lasting) checks.push(causedBy(lasting.causes[0], warning('log', lasting.line, lasting.advice.repair)));
   return checks;
 }
 
 function judgeEnd({ sightings, errors, lines }: LastRun, rechecked: readonly Cause[]): DoctorCheck {
-  const known = sightings.find(
-    ({ message }) => message.weight === 'fatal' && message.causes[0] !== causes.START_FAILED,
+  const ends = sightings.filter(({ message }) => message.weight === 'fatal');
+  const known = chooseFirst(
+    ends.filter(({ causes: [cause], hasReason }) => cause !== causes.START_FAILED || hasReason),
   );
   const said = known?.line ?? errors.findLast(({ isFatal }) => isFatal)?.line ?? reasonInLog(lines.join('\n'));
-  const cause = known?.message.causes[0] ?? causes.START_FAILED;
-  return (rechecked.includes(cause) ? warning : wrong)('start', `it ended with: ${said}`, cause.repair);
+  const judge = known !== undefined && rechecked.includes(known.causes[0]) ? warning : wrong;
+  return judge('start', `it ended with: ${said}`, (known?.advice ?? causes.START_FAILED).repair);
 }
 
 export const CAUSE_OF_STATE: Partial<Record<string, Cause>> = {

@@ -5,7 +5,7 @@ import { type Command, command, placeholder } from '../../../model/command.ts';
 import type { Cause, Diagnosis, LogRules } from '../../../model/troubles.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import { readLogLines, type SkippedText } from './read-lines.ts';
-import { applyReadings, chooseFirst, listNotes, listReadings } from './readings.ts';
+import { chooseFirst, type ExplainedSighting, explainSightings, listNotes } from './readings.ts';
 import type { LogRecord } from './records.ts';
 import { type LoggedError, LogScan, type Quote, type Sighting, type Timeline } from './scan.ts';
 import { isLeaderless } from './timeline.ts';
@@ -14,6 +14,7 @@ import { isFallback, Vocabulary } from './vocabulary.ts';
 /** The first records are enough to tell the product. */
 const SIGNED_RECORDS = 2000;
 const MAX_EVIDENCE = 3;
+const ONLY_LOG = 'Only the log was read. With --host, --container or --statefulset, doctor examines the servers.';
 const KEEP_DATA = 'The log does not prove this cause, so leave the data as it is, and let doctor examine the hosts';
 
 /** The result of `doctor --log`. */
@@ -96,12 +97,8 @@ export async function explainLines(
 
   const writer = chooseWriter(candidates, timeline.sightings);
   const tables = candidates.map(({ rules }) => rules);
-  const explained = timeline.sightings.map((each) => {
-    const readings = listReadings(each.message, writer?.rules ?? null, tables);
-    return applyReadings(each, readings, timeline.clues.get(each.member) ?? []);
-  });
-  const sightings = explained.map(({ sighting }) => sighting);
-  const first = chooseFirst(timeline.sightings, explained);
+  const sightings = explainSightings(timeline, { writer: writer?.rules ?? null, all: tables, reads: 'log alone' });
+  const first = chooseFirst(sightings.filter(({ isPast }) => !isPast));
   const notes = first === undefined ? listNotes(timeline, writer?.rules ?? null, tables) : [];
   const report: LogReport = {
     kind: kind ?? writer?.name ?? null,
@@ -154,8 +151,8 @@ function chooseWriter(candidates: readonly Candidate[], sightings: readonly Sigh
 }
 
 /** Keeps the order in which the groups first appear. */
-function groupBy(sightings: readonly Sighting[], keyOf: (sighting: Sighting) => unknown): [Sighting, ...Sighting[]][] {
-  const groups = new Map<unknown, [Sighting, ...Sighting[]]>();
+function groupBy<T>(sightings: readonly T[], keyOf: (sighting: T) => unknown): [T, ...T[]][] {
+  const groups = new Map<unknown, [T, ...T[]]>();
   for (const sighting of sightings) {
     const group = groups.get(keyOf(sighting));
     if (group === undefined) groups.set(keyOf(sighting), [sighting]);
@@ -181,14 +178,14 @@ function causeOf({ causes, message, isPast }: Sighting): string {
   return (isPast && isLeaderless(message) ? NO_LEADER : causes[0]).id;
 }
 
-function listConditions(sightings: readonly Sighting[], first: Sighting | undefined): LogCondition[] {
+function listConditions(sightings: readonly ExplainedSighting[], first: Sighting | undefined): LogCondition[] {
   const keyOf = (each: Sighting): string => JSON.stringify([each.member, causeOf(each), each.peer, each.isPast]);
   return groupBy(sightings, keyOf).map((group) => {
     const [{ peer, isPast, overBy }] = group;
     const [since = null] = group.flatMap((each) => each.since ?? []).sort();
     const cause = causeOf(group[0]);
     const isFurther = !isPast && cause !== first?.causes[0].id && namesOwnFault(group[0]);
-    const repair = isFurther ? { repair: group[0].causes[0].repair } : {};
+    const repair = isFurther ? { repair: group[0].advice.repair } : {};
     return { cause, peer, isOpen: !isPast, since, overBy, ...repair, ...quoteOf(group) };
   });
 }
@@ -207,11 +204,13 @@ export function describeAlternative({ summary, check }: Cause): string {
   return `Another possible cause: ${summary}. ${check}.`;
 }
 
-function diagnoseFrom(first: Sighting, { sightings, errors, lastLines }: Timeline): Diagnosis {
+function diagnoseFrom(first: ExplainedSighting, { sightings, errors, lastLines }: Timeline): Diagnosis {
   const [cause, ...others] = first.causes;
+  const { summary, check, repair } = first.advice;
   const alike = [...new Set([first, ...sightings])].filter(
     ({ isPast, causes }) => !isPast && causes[0].id === cause.id,
   );
+  const confirmation = isFallback(first.message) ? [] : [`This would confirm the cause: ${check}.`];
   const witnesses = groupBy(alike, ({ member, peer }) => `${member} ${peer}`).map(([each]) => each);
   // systemd's line says only that the server has ended, and its last error or its last line may say why.
   const isBare = isFallback(first.message) && first.message.precedence === 'general';
@@ -227,19 +226,14 @@ function diagnoseFrom(first: Sighting, { sightings, errors, lastLines }: Timelin
   );
   return {
     cause: cause.id,
-    summary: cause.summary,
+    summary,
     servers: [...new Set(servers)].sort(),
     evidence: [
       ...quotes.map(({ lineNumber, line }) => `line ${lineNumber}: ${line}`),
       ...[first.message.note ?? []].flat(),
     ],
-    repair: isUnproven(first) ? `${KEEP_DATA}. If it is confirmed: ${cause.repair}` : cause.repair,
-    unconfirmed: [
-      `Only the log was read. With --host or --statefulset, doctor examines the servers.${
-        isFallback(first.message) ? '' : ` This would confirm the cause: ${cause.check}.`
-      }`,
-      ...others.map(describeAlternative),
-    ],
+    repair: isUnproven(first) ? `${KEEP_DATA}. If it is confirmed: ${repair}` : repair,
+    unconfirmed: [[ONLY_LOG, ...confirmation].join(' '), ...others.map(describeAlternative)],
   };
 }
 

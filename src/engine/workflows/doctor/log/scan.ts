@@ -1,25 +1,18 @@
 // Reads a log into its timeline: the conditions of each member, and the errors that nothing explains.
 import { showLogText, withoutFraming } from '../../../sites/services/server-log.ts';
-import { START_FAILED } from '../../../model/causes.ts';
-import type { KnownMessage, LogRules } from '../../../model/troubles.ts';
+import type { KnownMessage } from '../../../model/troubles.ts';
 import { compareErrors, Digest, SEVERITY } from './digest.ts';
-import { cleanLine, parseLine } from './line.ts';
 import { rankConditions } from './rank.ts';
 import { compareMoments, type LogRecord, RecordReader } from './records.ts';
 import { replay } from './timeline.ts';
-import { Clock, formatTime } from './times.ts';
-import { isFallback, type Vocabulary, vocabularyOf } from './vocabulary.ts';
+import { formatTime } from './times.ts';
+import type { Vocabulary } from './vocabulary.ts';
 
 export { isAboutTls, REPEATS } from './timeline.ts';
 
 const SHOWN_ERRORS = 5;
 const MAX_QUOTE = 2000;
 const MAX_NAMED_MEMBERS = 64;
-
-const UNIT_STARTS = /(?:^|: )Start(?:ing|ed) \S+\.service\b/;
-const UNIT_FAILED = /^\S+\.service: Failed with result/;
-const UNIT_RESTARTS = /^\S+\.service: Scheduled restart job/;
-const UNIT_STOPS = /^Stopping \S+\.service\b|^Stopping .*\.\.\.$/;
 
 /** A record of a log, as it is quoted. */
 export interface Quote {
@@ -169,68 +162,4 @@ function quote(
   const plain = said.startsWith('{') ? withoutFraming(said) : said;
   const line = showLogText(plain.replaceAll(/\n[\s|]*/g, ' ').replaceAll(/: {2,}/g, ': '), MAX_QUOTE);
   return { lineNumber, line, time: formatTime(time), count, member };
-}
-
-/** What a server has logged since it was last started. */
-export interface LastRun {
-  readonly lines: readonly string[];
-  /** The conditions that are open at the end, the most telling first. */
-  readonly sightings: readonly Sighting[];
-  /** The last few errors that no known message explains, the newest first. */
-  readonly errors: readonly LoggedError[];
-  /** Whether it ended without being asked to. */
-  readonly hasFailed: boolean;
-}
-
-/** `starting` means that it has a process that does not listen yet, as for a moment in every round of a crash loop. */
-export type Phase = 'stopped' | 'starting' | 'listening';
-
-/** A start that fails writes fewer lines than this. */
-const ROUND_LINES = 40;
-const EARLIER_ROUNDS = 4;
-
-function findLastStart(all: readonly string[], vocabulary: Vocabulary, phase: Phase): number {
-  // The next round of a crash loop may have begun between the look at the processes and that at the log.
-  const isLooping = phase === 'stopped' && all.slice(-ROUND_LINES).some((line) => UNIT_RESTARTS.test(line));
-  const failed = phase === 'starting' || isLooping ? all.findLastIndex((line) => UNIT_FAILED.test(line)) : -1;
-  const until = failed < 0 ? all : all.slice(0, failed);
-  // systemd also announces a restart that its limit on starts then prevents.
-  const isOwnStart = (text: string): boolean =>
-    !UNIT_RESTARTS.test(text) && vocabulary.interpret({ text, level: null }).events.includes('start');
-  const start = until.findLastIndex((text) => UNIT_STARTS.test(text) || isOwnStart(text));
-  // journald may record the failure of a process before systemd's line about its start.
-  return all[start - 1]?.includes('Failed at step') === true ? start - 1 : Math.max(0, start);
-}
-
-export function scanLastRun(log: string, rules: LogRules | null, phase: Phase): LastRun {
-  const [vocabulary, clock] = [vocabularyOf(rules), new Clock()];
-  const all = log.split('\n').map((line) => parseLine(cleanLine(line), clock).text);
-  let start = findLastStart(all, vocabulary, phase);
-  const last = scanRun(all.slice(start), vocabulary);
-  const isExplained = ({ sightings }: LastRun): boolean =>
-    sightings.some(({ message }) => message.weight === 'fatal' && !isFallback(message));
-  if (!last.hasFailed || isExplained(last)) return last;
-  // journald cannot assign a line to its unit if the process has already ended. An earlier round of the loop may have
-  // it.
-  const isRestart = (): boolean => all.slice(Math.max(0, start - 4), start).some((line) => UNIT_RESTARTS.test(line));
-  for (let rounds = 0; rounds < EARLIER_ROUNDS && isRestart(); rounds += 1)
-    start = findLastStart(all.slice(0, start), vocabulary, 'starting');
-  const loop = scanRun(all.slice(start), vocabulary);
-  return isExplained(loop) ? loop : last;
-}
-
-function scanRun(lines: readonly string[], vocabulary: Vocabulary): LastRun {
-  const scan = new LogScan(vocabulary, { isOneServer: true });
-  for (const line of lines) scan.add(line);
-  const timeline = scan.end();
-  const sightings = timeline.sightings.filter(({ isPast }) => !isPast).map(asFailedStart);
-  const hasEnded = sightings.some(({ message, isFatal }) => message.weight === 'fatal' || isFatal);
-  const hasFailed = hasEnded && !lines.some((line) => UNIT_STOPS.test(line));
-  return { lines, sightings, errors: timeline.errors, hasFailed };
-}
-
-/** Unlike a log alone, a look at the host shows whether a server has ended, and that has a cause id of its own. */
-function asFailedStart(sighting: Sighting): Sighting {
-  if (!isFallback(sighting.message)) return sighting;
-  return { ...sighting, causes: [START_FAILED], message: { ...sighting.message, causes: [START_FAILED] } };
 }

@@ -16,7 +16,7 @@ const NO_LEADER = '2026-03-01 12:00:00.000000 E | etcdserver: publish error: etc
 const CASES: readonly [name: string, lines: string[], cause: string, advice: RegExp][] = [
   ['a clock alone', [CLOCK], 'clock-skew', /chrony/],
   ['a clock and a silent peer', [SILENT, CLOCK], 'cut-off', /firewalls/],
-  ['a removal and no leader', [REMOVED, NO_LEADER], 'member-removed', /leave the data as it is.*member add/],
+  ['a removal and no leader', [REMOVED, NO_LEADER], 'member-removed', /leave the data as it is.*recover run/],
   ['a removal while voters are down', [REMOVED, SILENT, NO_LEADER], 'majority-lost', /Start the voters/],
   ['voters without names', [probe('dial tcp: lookup ash: no such host'), NO_LEADER], 'majority-lost', /DNS/],
   [

@@ -17,8 +17,8 @@ const REASONS: readonly [records: string[], cause: string, advice: RegExp][] = [
   [['cannot access data directory: mkdir ash.etcd: permission denied'], 'wrong-owner', /absolute path/],
   [['cannot access data directory: open /srv/ash/.touch: permission denied'], 'wrong-owner', /chown -R/],
   [['cannot access data directory: "/srv/ash" exist without desired file permission'], 'wrong-mode', /chmod 700/],
-  [["recovering backend from snapshot error: snap: snapshot file doesn't exist"], 'data-damaged', /recover plan/],
-  [['read wal error (walpb: crc mismatch) and cannot be repaired'], 'data-damaged', /recover plan/],
+  [["recovering backend from snapshot error: snap: snapshot file doesn't exist"], 'data-damaged', /recover run/],
+  [['read wal error (walpb: crc mismatch) and cannot be repaired'], 'data-damaged', /recover run/],
   [['cannot open database at /srv/ash/member/snap/db (cannot allocate memory)'], 'out-of-memory', /virtual memory/],
   [
     ['error validating peerURLs {PeerURLs:[http://localhost:2380]}: member count is unequal'],

@@ -1,5 +1,7 @@
 // Lines that were composed for these tests, with invented names.
 import assert from 'node:assert/strict';
+import { DATA_DAMAGED, DATA_LOST, MEMBER_REMOVED } from '../../../../../src/engine/model/causes.ts';
+import { PRODUCTS } from '../../../../../src/engine/products/index.ts';
 import { explainText } from '../../../../helpers/log-stories.ts';
 
 const explain = (...lines: string[]) => explainText(lines.join('\n'));
@@ -60,6 +62,13 @@ describe('the reading of a logged message', () => {
       assert.equal(diagnosis?.cause, cause);
       assert.match(diagnosis.repair, advice);
     });
+
+  it('advises no other way to replace a member than recover run, which is the next command', async () => {
+    const tables = await Promise.all(PRODUCTS.flatMap(({ health }) => health.loadLogRules?.() ?? []));
+    for (const { of, causes = of, repair = '' } of tables.flatMap(({ readings = [] }) => readings))
+      if ([DATA_DAMAGED, DATA_LOST, MEMBER_REMOVED].includes(causes[0]!))
+        assert.doesNotMatch(repair, /etcdctl member (?:add|remove)|remove-peer|recover (?:plan|apply)/);
+  });
 
   it('does not call a Vault sealed that has failed to start', async () => {
     const { conditions } = await explain(

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { PRODUCTS } from '../../../../../src/engine/products/index.ts';
 import { Matcher } from '../../../../../src/engine/workflows/doctor/log/matcher.ts';
-import { scanLastRun } from '../../../../../src/engine/workflows/doctor/log/scan.ts';
+import { scanLastRun } from '../../../../../src/engine/workflows/doctor/log/last-run.ts';
 import { Vocabulary } from '../../../../../src/engine/workflows/doctor/log/vocabulary.ts';
 import { explainText } from '../../../../helpers/log-stories.ts';
 
@@ -179,7 +179,7 @@ describe('the errors in a log', () => {
 
   it('advises to give up data only if the record proves the cause', async () => {
     const repairOf = async (line: string) => (await explain(line)).diagnosis!.repair;
-    assert.match(await repairOf('walpb: crc mismatch'), /^Set its data aside/);
+    assert.match(await repairOf('walpb: crc mismatch'), /^Check .* recover run replaces the member/);
     for (const line of [
       'panic: log not found',
       'member 1 has already been bootstrapped',
