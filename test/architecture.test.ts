@@ -391,6 +391,16 @@ describe('architecture', () => {
     assert.deepEqual(wrong, [], 'import it from sites/platforms.ts');
   });
 
+  it('asks a host for its abilities, and not whether it is a container', () => {
+    const asks = /\bhost\??\.container\b|\{ container(?:, \w+)* \}(?: = host\b|: Host\b|\) =>)/;
+    const wrong = all.filter(({ file, text }) => !file.startsWith('engine/sites/') && asks.test(text));
+    assert.deepEqual(
+      wrong.map(({ file }) => file),
+      [],
+      'use host.abilities or sites/inside-server.ts',
+    );
+  });
+
   it('lets no workflow survey a cluster by itself', () => {
     assert.deepEqual(countAboveView(all, SURVEYS), SURVEYORS, 'use observeCluster');
   });

@@ -4,6 +4,7 @@ import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { type Host, HostError, type Reach } from '../../src/engine/sites/host.ts';
+import { MACHINE_ABILITIES } from '../../src/engine/sites/abilities.ts';
 import { LINE_RUNNER, runScript } from '../../src/engine/sites/script.ts';
 
 let scratch: string | undefined;
@@ -41,6 +42,7 @@ export function localHost(name = 'local', env: Readonly<Record<string, string>> 
   return {
     name,
     target: name,
+    abilities: MACHINE_ABILITIES,
     async run(script, args = [], options = {}) {
       const end = await runScript(name, start, { ...options, script, args, usesSudo: false, guard, startMs: 60_000 });
       if ('code' in end) return end;

@@ -188,7 +188,7 @@ and 9 if there is no data to recover from.`;
       resetsPassword: flags['reset-password'],
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
-      dataOnHosts: flags['data-on-hosts'] === true || flags.execute !== true || isContained(opened),
+      dataOnHosts: flags['data-on-hosts'] === true || flags.execute !== true || !copiesData(opened),
       isPreview: flags.execute !== true,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
@@ -364,8 +364,8 @@ function confirmingWord({ preview, presentId }: PreparedRun, given: string | und
   return given !== undefined && presentId?.startsWith(given) === true ? presentId : preview.confirm;
 }
 
-function isContained({ hosts }: OpenedHosts): boolean {
-  return hosts.some(({ container }) => container !== undefined);
+function copiesData({ hosts }: OpenedHosts): boolean {
+  return hosts.every(({ abilities }) => abilities.copiesDataByDefault);
 }
 
 /** Starting servers needs no confirmation. */

@@ -1,6 +1,7 @@
 import type { Writable } from 'node:stream';
 import { type InspectorError, type InspectorErrorOptions, UnreachableError } from '../errors.ts';
 import type { WorkloadState } from '../model/workload.ts';
+import type { Abilities } from './abilities.ts';
 
 /** A machine on which shell scripts can be run. It needs a POSIX shell, tar and coreutils, and nothing else. */
 export interface Host {
@@ -8,7 +9,8 @@ export interface Host {
   readonly name: string;
   /** `[user@]name`, as the operator wrote it. */
   readonly target: string;
-  /** Set if the host stands for one container. Its scripts then see the server's volumes, and nothing else of it. */
+  readonly abilities: Abilities;
+  /** Set if the host stands for one container. Only `sites` uses it, and other code asks `abilities`. */
   readonly container?: Container;
   /** Set if an orchestrator decides where and when its server runs. */
   readonly orchestrator?: Orchestrator;

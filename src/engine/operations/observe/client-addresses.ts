@@ -1,5 +1,6 @@
 // This tool reaches a server through a tunnel to wherever it listens. Its clients use the address that it advertises.
 import { isGlobalAddress, isLoopback } from '../../live/client-listener.ts';
+import { reachAsServer, readMovingAddresses } from '../../sites/inside-server.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import type { LiveMember } from '../../live/member-list.ts';
 import type { Reach } from '../../sites/host.ts';
@@ -26,12 +27,9 @@ export function listClientAddresses(member: LiveMember, server: Server): string[
 
 /** Tries an address from the server's own machine, so that no firewall on the way is blamed on it. Null if it cannot. */
 export async function reachAsClient({ host }: Pick<Server, 'host'>, address: string): Promise<Reach | null> {
-  const { container, orchestrator } = host;
-  if (container === undefined) return unlessFailed(host.reach(address, REACH_MS));
-  // The name and the recorded address of a pod lag behind each of its starts.
-  const [own] = orchestrator === undefined ? [] : ((await unlessFailed(container.readNetwork([])))?.own ?? []);
+  const [own] = (await readMovingAddresses(host)) ?? [];
   const present = own === undefined ? address : joinAddress(own, splitAddress(address).port);
-  return unlessFailed(container.reachAsServer(present, REACH_MS));
+  return unlessFailed(reachAsServer(host, present, REACH_MS));
 }
 
 function listensOnLoopback({ product }: Server, settings: Server['settings']): boolean {

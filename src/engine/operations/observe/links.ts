@@ -19,7 +19,7 @@ export async function findCutOff(
     .map(addressOf)
     .filter((address) => !isLoopback(hostOf(address)));
   // A connection from a pod goes through the API server, and says nothing about the network between pods.
-  if (host.container !== undefined || addresses.length < Math.max(1, members.length)) return null;
+  if (!host.abilities.sharesServerNetwork || addresses.length < Math.max(1, members.length)) return null;
   for (const timeoutMs of ATTEMPTS_MS) {
     const results = await Promise.all(addresses.map((address) => unlessFailed(host.reach(address, timeoutMs))));
     // The host of a stopped server refuses the connection, which shows that the way is open.

@@ -1,14 +1,10 @@
 // Asks the system whether a running server still has the files open that its next start would find.
-import { spawn } from 'node:child_process';
 import path from 'node:path';
 import { type Fact, observed, unknown } from '../../cluster/fact.ts';
+import { listViewpoints, type Viewpoint } from '../../sites/servers/viewpoints.ts';
 import { refuseLastCopies } from '../../cluster/may-stop.ts';
 import { InspectorError } from '../../errors.ts';
-import { ContainerHost } from '../../sites/containers/container-host.ts';
-import type { Host } from '../../sites/host.ts';
-import { ServerShell } from '../../sites/server-shell.ts';
 import { splitRecords } from '../../sites/task.ts';
-import { tether } from '../../sites/tether.ts';
 import { resultOrError } from '../../live/failures.ts';
 import type { Installation } from '../../model/host-rules.ts';
 import { findLostFiles, isDeleted, type LostFile } from '../../model/lost-files.ts';
@@ -20,17 +16,6 @@ import { SERVER_KINDS } from '../../sites/servers/find/kinds.ts';
 /** A server that replaces its own database opens the new file well within this time. */
 const REPLACE_MS = 1000;
 const LIMITS = { timeoutMs: 30_000, maxBytes: 8 * 1024 ** 2 };
-
-/** A place from which the processes of a server can be seen. */
-export interface Viewpoint {
-  readonly run: Host['run'];
-  /** Without them and without a `group`, all processes count, as inside a container. */
-  readonly pids?: readonly number[];
-  /** A part of the name of their control group. */
-  readonly group?: string;
-  /** Set if the paths of the server mean nothing here, so that only a deletion shows. */
-  readonly isOutside?: boolean;
-}
 
 export interface FoundLostFiles {
   readonly files: readonly LostFile[];
@@ -65,31 +50,6 @@ export function listHeldFiles({ heldFiles }: Installation, dataDir: string, walD
     const name = path.posix.basename(file);
     return walDir !== null && name.startsWith('*') ? path.posix.join(walDir, name) : path.posix.join(dataDir, file);
   });
-}
-
-async function listViewpoints({ host, data, findPids }: HostServer): Promise<Viewpoint[]> {
-  if (host instanceof ContainerHost) {
-    const { Id: group } = await host.look();
-    const onMachine: Viewpoint = { run: (...call) => host.machine.run(...call), group };
-    // Only then are the paths of its data those of the machine.
-    if (!host.isLocal && data.host.container === host && !(data.host instanceof ContainerHost)) return [onMachine];
-    return [...(host.isLocal ? [insideContainer(host)] : []), { ...onMachine, isOutside: true }];
-  }
-  const run: Host['run'] = (...call) => host.run(...call);
-  if (findPids !== undefined) return [{ run, pids: await findPids() }];
-  // A helper pod has the volumes of the server, and not its processes.
-  return host.orchestrator === undefined || (await host.orchestrator.needsHelper()) ? [] : [{ run }];
-}
-
-function insideContainer(host: ContainerHost): Viewpoint {
-  return {
-    async run(script, args = [], options = {}) {
-      const [{ program }, shell] = [await host.engine(), new ServerShell(host.name)];
-      const exec = (command: readonly string[]) =>
-        tether(spawn(program, ['exec', '--interactive', host.containerName, ...command], { detached: true }));
-      return shell.run(exec, script, args, options).finally(() => shell.close());
-    },
-  };
 }
 
 /** Looks twice if a file is missing, because the server may be about to open the one that it has put in its place. */

@@ -26,7 +26,7 @@ export async function trySettings(server: HostServer): Promise<Verdict> {
   const { host, product, program, launch, locate, nextStart, settings, data } = server;
   const trial = kindNamed(product.name).installation.settingsTrial;
   if (trial === undefined) return unproven(`${product.title} has no check of its settings`);
-  if (host.container !== undefined || program?.length !== 1 || launch === undefined)
+  if (!host.abilities.hasServerProgram || program?.length !== 1 || launch === undefined)
     return unproven('it is started in a container or through another program');
   const variables = [...launch.environment].filter(([name]) => trial.variables.test(name) && /^\w+$/.test(name));
   const values = [...launch.flags.map(({ value }) => value), ...variables.map(([, value]) => value)];

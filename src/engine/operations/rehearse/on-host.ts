@@ -59,7 +59,7 @@ function dataBytes({ files }: Listing): number {
 export async function whyNotOnHost(server: Server, listing: Listing): Promise<string | null> {
   const { host, product } = server;
   if (product.server?.onHost === undefined) return `${product.title} cannot be rehearsed on its host`;
-  if (host.container !== undefined) return `a server cannot be isolated beside its container on ${host.name}`;
+  if (!host.abilities.isolatesServers) return `a server cannot be isolated beside its container on ${host.name}`;
   const needed = 2 * dataBytes(listing) + SPARE_BYTES;
   const free = (roomFor(listing, NO_CHANGE)[0]?.freeBytes ?? 0) + bytesFreedByStop(listing);
   if (free < needed)

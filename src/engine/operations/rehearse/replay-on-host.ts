@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { finished } from 'node:stream/promises';
 import type { FindRemoteProgram, RemoteJob, RemoteProgram } from '../../disk/replay.ts';
+import { runInImage } from '../../sites/inside-server.ts';
 import { CheckFailedError, RefusedError } from '../../errors.ts';
 import type { HostRehearsalRules } from '../../live/servers/driver.ts';
 import { printable } from '../../model/control-characters.ts';
@@ -47,16 +48,17 @@ async function findProgram(server: HostServer): Promise<HostProgram | string> {
   const rules = product.server?.onHost;
   if (rules === undefined) return `${product.title} cannot be run on ${host.name}`;
   const listing = await listData(server.data);
-  const result = await (host.container?.runProgram([containedProgram(server, rules), rules.versionFlag], VERSION_MS) ??
-    host.run(shellScript('operations/rehearse/shell/replay-version.sh'), [
-      ...placeArguments(listing),
-      installedProgram(server),
-      serverPid(server, listing),
-      rules.versionFlag,
-    ]));
+  const result = await (host.abilities.hasServerProgram
+    ? host.run(shellScript('operations/rehearse/shell/replay-version.sh'), [
+        ...placeArguments(listing),
+        installedProgram(server),
+        serverPid(server, listing),
+        rules.versionFlag,
+      ])
+    : runInImage(host, [containedProgram(server, rules), rules.versionFlag], VERSION_MS));
   const version = result.code === 0 ? /\d+\.\d+\.\d+\S*/.exec(result.stdout)?.[0] : undefined;
   if (version !== undefined) return new HostProgram(server, rules, listing, version);
-  return host.container === undefined
+  return host.abilities.hasServerProgram
     ? reasonIn(result, host.name)
     : `that of ${host.name} can be used only while its container runs`;
 }
@@ -77,7 +79,7 @@ class HostProgram implements RemoteProgram {
     readonly version: string,
   ) {
     this.host = server.host.name;
-    this.isContained = server.host.container !== undefined;
+    this.isContained = !server.host.abilities.hasServerProgram;
     // A data directory that root has created could not be used by the server.
     const isMissing = !this.isContained && rootOf(listing) === undefined;
     this.room = `${server.data.dataDir}${isMissing ? '' : '/'}${ROOM}`;
@@ -111,8 +113,10 @@ class HostProgram implements RemoteProgram {
   /** Returns the end of the program's output. */
   private async start(args: readonly string[], timeoutMs: number): Promise<string> {
     const { server, rules, listing } = this;
-    const contained = await server.host.container?.runProgram([containedProgram(server, rules), ...args], timeoutMs);
-    if (contained !== undefined) return contained.stdout + contained.stderr;
+    if (this.isContained) {
+      const { stdout, stderr } = await runInImage(server.host, [containedProgram(server, rules), ...args], timeoutMs);
+      return stdout + stderr;
+    }
     const words = [installedProgram(server), serverPid(server, listing), String(Math.ceil(timeoutMs / 1000)), ...args];
     return this.call(shellScript('operations/rehearse/shell/replay-run.sh'), words, { mayLeaveProcesses: true });
   }

@@ -54,7 +54,7 @@ export async function forecastServer(
   const { host, service, nextStart } = server;
   if (server.owner !== undefined) return { ...CLEAR_FORECAST, obstacles: [server.owner.refuse()] };
   if (service.kind === 'unknown') return { ...CLEAR_FORECAST, obstacles: [unknownServiceError(host, service.title)] };
-  const draft = host.container === undefined ? forecastWrites : forecastContainer;
+  const draft = host.abilities.changesSettings ? forecastWrites : forecastContainer;
   const withStandIns = async (error: unknown): Promise<Forecast> => {
     const mayGetKey = issuing.isPreview === true && issuing.authorityKey === undefined;
     if (!(error instanceof MissingCertificateError && mayGetKey)) throw error;

@@ -220,7 +220,7 @@ class Join {
 
   /** Whether the server learns from its data who it is, because its settings cannot tell it. */
   private get needsFirstData(): boolean {
-    return this.server.host.container !== undefined && this.rules.writeFirstData !== undefined;
+    return !this.server.host.abilities.changesSettings && this.rules.writeFirstData !== undefined;
   }
 
   private async installFirstData(): Promise<void> {

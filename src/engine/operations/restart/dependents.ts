@@ -16,7 +16,7 @@ export interface Dependents {
 export async function findDependents(server: HostServer): Promise<Dependents> {
   const { host, product, service, foundIn } = server;
   const { cachingPrograms } = product.recovery;
-  if (cachingPrograms.length === 0 || host.container !== undefined)
+  if (cachingPrograms.length === 0 || !host.abilities.showsMachine)
     return { names: [], restart: () => Promise.resolve() };
 
   const manifests = service.kind === 'static-pod' ? path.posix.dirname(activeManifestPath(foundIn)) : MANIFESTS;

@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { CheckFailedError, UnreachableError } from '../../errors.ts';
+import { formatInImage } from '../../sites/inside-server.ts';
 import { reasonInLog } from '../../sites/services/server-log.ts';
 import type { Connection } from '../../live/connection.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
@@ -256,7 +257,7 @@ export async function unsealLine(server: HostServer, access: ClusterAccess): Pro
 /** In its container, the client already has the address and the certificates of its server. */
 function formatUnseal(server: HostServer, seal: SealRules, url: string): string {
   const words = seal.command(server.program?.at(-1) ?? server.launch?.program?.name ?? null);
-  return server.host.container?.formatCommand(words) ?? [...words, seal.addressFlag(url)].join(' ');
+  return formatInImage(server.host, words) ?? [...words, seal.addressFlag(url)].join(' ');
 }
 
 function toUrl(endpoint: string, { tls }: Connection): string {

@@ -12,7 +12,8 @@ import { sleep } from '../../system/wait.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { SERVER_KINDS } from '../../sites/servers/find/kinds.ts';
-import { locateLostFiles, type Viewpoint } from '../observe/lost-files.ts';
+import { locateLostFiles } from '../observe/lost-files.ts';
+import type { Viewpoint } from '../../sites/servers/viewpoints.ts';
 import { identifyServers } from '../observe/probes.ts';
 import type { SnapshotSource } from './save.ts';
 

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import net from 'node:net';
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
+import { CONTAINER_ABILITIES } from '../abilities.ts';
 import { isLoopback, isWildcard } from '../../live/client-listener.ts';
 import { type ShellCommand, shellCommand } from '../../model/command.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
@@ -41,6 +42,7 @@ type Way =
  * other they run on the machine itself, where the volumes have other paths.
  */
 export class ContainerHost implements Host, Container {
+  readonly abilities = CONTAINER_ABILITIES;
   readonly container: Container = this;
   readonly name: string;
   readonly target: string;

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import net from 'node:net';
 import os from 'node:os';
 import { stoppableLookup } from '../../live/lookup.ts';
+import { MACHINE_ABILITIES } from '../abilities.ts';
 import { probePort } from '../../live/probes.ts';
 import { splitAddress } from '../../system/route.ts';
 import { type Host, HostError, type Reach } from '../host.ts';
@@ -16,6 +17,7 @@ const PROXY_MS = 100;
 
 /** The machine of the operator, whose scripts run as the operator and never as root. */
 export const THIS_MACHINE: Host = {
+  abilities: MACHINE_ABILITIES,
   name: NAME,
   target: '',
   async run(script, args = [], options = {}) {

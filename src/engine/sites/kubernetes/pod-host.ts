@@ -1,6 +1,7 @@
 import net from 'node:net';
 import path from 'node:path';
 import { InspectorError, UsageError } from '../../errors.ts';
+import { CONTAINER_ABILITIES } from '../abilities.ts';
 import { resultOrError, unlessFailed, unlessRejected } from '../../live/failures.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import type { WorkloadState } from '../../model/workload.ts';
@@ -42,6 +43,7 @@ const MAX_FILE_BYTES = 1024 ** 2;
  * a shell, and otherwise in a helper pod.
  */
 export class PodHost implements Host, Container, Orchestrator {
+  readonly abilities = CONTAINER_ABILITIES;
   readonly container: Container = this;
   readonly orchestrator: Orchestrator = this;
   readonly target: string;

@@ -20,7 +20,7 @@ export function installedServer(server: HostServer): InstalledServer {
     host: host.name,
     foundIn,
     settings: server.nextStart?.settings ?? server.settings,
-    hasFixedSettings: host.container !== undefined,
+    hasFixedSettings: !host.abilities.changesSettings,
     hostname: async () =>
       host.container?.hostname() ?? (await host.run('uname -n', [], { asLoginUser: true })).stdout.trim(),
     async readFile(file) {

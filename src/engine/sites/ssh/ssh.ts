@@ -2,6 +2,7 @@ import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'n
 import fs from 'node:fs';
 import net from 'node:net';
 import { UsageError } from '../../errors.ts';
+import { MACHINE_ABILITIES } from '../abilities.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { run } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
@@ -97,6 +98,7 @@ export function sshHost(target: string): Host {
     );
   const client = new SshClient(name, user === undefined ? name : `${user}@${name}`);
   return {
+    abilities: MACHINE_ABILITIES,
     name,
     target,
     run: (script, args, options) => client.run(script, args, options),

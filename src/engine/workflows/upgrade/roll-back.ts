@@ -199,7 +199,7 @@ export async function restorePrograms(upgrade: Upgrade): Promise<void> {
   const { checkProgram } = await import('./forecast-program.ts');
   const servers = untouched
     .flatMap(({ id }) => hosts.find(id) ?? [])
-    .filter(({ host }) => host.container === undefined);
+    .filter(({ host }) => host.abilities.hasServerProgram);
   const ends = await Promise.all(
     servers.map((each) => resultOrError(checkProgram(each, { from: plan.to, to: plan.to }))),
   );

@@ -1,5 +1,6 @@
 // Stand-ins for the way to the hosts, for their locks, and for the places of the records.
 import type * as blocks from '../../../../src/engine/operations/rejoin/lift-blocks.ts';
+import { MACHINE_ABILITIES } from '../../../../src/engine/sites/abilities.ts';
 import type * as addresses from '../../../../src/engine/sites/addresses.ts';
 import { type Host, HostError, type Orchestrator, type Reach } from '../../../../src/engine/sites/host.ts';
 import { type Holder, lockEach, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
@@ -58,6 +59,7 @@ function openHost(name: string): Host {
   const host = { name, target: name };
   return {
     ...host,
+    abilities: MACHINE_ABILITIES,
     ...(stage().world.inPods && { orchestrator: orchestratorOf(host) }),
     // The only scripts that get here check the login, and ask the installed program for its version.
     run: () => lookAt(host, ({ installed }) => ({ code: 0, stdout: installed, stderr: '' })),

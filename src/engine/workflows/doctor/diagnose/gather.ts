@@ -269,7 +269,7 @@ function describeSite(
   { host, product, service, data, program, settings, launch, owner }: HostServer,
   member: LiveMember | undefined,
 ): RepairSite | null {
-  if (host.container !== undefined || owner !== undefined || program === null) return null;
+  if (!host.abilities.hasServerProgram || owner !== undefined || program === null) return null;
   const named = (launch?.flags ?? []).filter(({ name }) => CONFIG_FLAGS.includes(name));
   return {
     target: host.target,

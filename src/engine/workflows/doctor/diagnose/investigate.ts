@@ -166,7 +166,7 @@ function recoverAll(list: MemberList | null, hostFindings: readonly HostFindings
     return command('recover run', [], { ...flags, host: areUsable ? machines.join(',') : placeholder('hosts') });
   const isPart =
     areUsable && machines.length > hostFindings.length && hostFindings.every(({ member }) => member !== undefined);
-  if (!isPart || servers.length < hostFindings.length || servers.some(({ host }) => host.container !== undefined))
+  if (!isPart || servers.length < hostFindings.length || servers.some(({ host }) => !host.abilities.isNamedByAddress))
     return command('recover run', [], flags);
   const named = hostFindings.map(({ member }) => parseHost(member?.addresses[0] ?? ''));
   const all = [...servers.map(({ host }) => host.target), ...machines.filter((host) => !named.includes(host))];

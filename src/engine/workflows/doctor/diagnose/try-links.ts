@@ -1,5 +1,6 @@
 // Tries the peer ports between the servers, in both directions.
 import type { Host, Reach } from '../../../sites/host.ts';
+import { reachAsServer, readMovingAddresses } from '../../../sites/inside-server.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { isLoopback } from '../../../live/client-listener.ts';
 import { addressOf, joinAddress, splitAddress } from '../../../system/route.ts';
@@ -24,7 +25,7 @@ export interface Peer {
 export async function tryLinks(peers: readonly Peer[]): Promise<TriedLink[]> {
   const targets = peers.filter(({ server }) => EXPECTS_PEERS.includes(server.state?.state ?? ''));
   // The host of a stopped server still has its network. A stopped container has none.
-  const sources = peers.filter(({ server, found }) => server.isRunning || found.host.container === undefined);
+  const sources = peers.filter(({ server, found }) => server.isRunning || found.host.abilities.sharesServerNetwork);
   const tries = targets.map(async (to) => {
     const callers = sources.filter((from) => from !== to && !(from.isWell && to.isWell));
     const ports = callers.length === 0 ? [] : await findPorts(to);
@@ -45,11 +46,9 @@ async function findPorts({ found, peerAddress }: Peer): Promise<PeerPort[]> {
   return gossip > 0 ? [raft, { address: joinAddress(host, gossip), port: 'gossip' }] : [raft];
 }
 
-/** A pod is tried at its present address, because its name and its recorded address lag behind each of its starts. */
-async function findPresentHost({ container, orchestrator }: Host, recorded: string): Promise<string | undefined> {
-  if (container === undefined || orchestrator === undefined || isLoopback(recorded)) return recorded;
-  const own = (await unlessFailed(container.readNetwork([])))?.own ?? [];
-  return own.includes(recorded) ? recorded : own[0];
+async function findPresentHost(host: Host, recorded: string): Promise<string | undefined> {
+  const own = isLoopback(recorded) ? null : await readMovingAddresses(host);
+  return own === null || own.includes(recorded) ? recorded : own[0];
 }
 
 async function tryPort(to: Peer, port: PeerPort, callers: readonly Peer[]): Promise<TriedLink[]> {
@@ -67,5 +66,5 @@ async function tryPort(to: Peer, port: PeerPort, callers: readonly Peer[]): Prom
 }
 
 function reachFrom({ found: { host } }: Peer, address: string, timeoutMs: number): Promise<Reach | null> {
-  return unlessFailed(host.container?.reachAsServer(address, timeoutMs) ?? host.reach(address, timeoutMs));
+  return unlessFailed(reachAsServer(host, address, timeoutMs));
 }

@@ -73,11 +73,11 @@ export async function examineFound(
   found: HostServer | InspectorError,
   options: RemoteOptions,
 ): Promise<ExaminedHost> {
-  if (found instanceof HostError || (found instanceof InspectorError && host.container !== undefined))
+  if (found instanceof HostError || (found instanceof InspectorError && !host.abilities.showsMachine))
     return unusableHost(host, found);
   try {
-    const isContained = !(found instanceof InspectorError) && found.host.container !== undefined;
-    if (isContained && (options.dataDir === undefined || host.container !== undefined))
+    const isContained = !(found instanceof InspectorError) && !found.host.abilities.showsMachine;
+    if (isContained && (options.dataDir === undefined || !host.abilities.showsMachine))
       return await examineContainer(found, options);
     const subject = await findHostSubject(host, found, options.dataDir, options.reads);
     const facts = await gatherFacts(subject, options);

@@ -37,7 +37,7 @@ export async function findHostSubject(
   const dataDir = path.posix.normalize(given).replace(/(.)\/$/, '$1');
   // The settings and the process of a server say nothing about another directory. Those of a container name paths that
   // the machine does not have.
-  if (!(found instanceof InspectorError) && found.data.dataDir === dataDir && found.host.container === undefined)
+  if (!(found instanceof InspectorError) && found.data.dataDir === dataDir && found.host.abilities.showsMachine)
     return withServer(host, found, reads);
   return withoutServer(host, describeDirectory({ host, dataDir, walDir: null, only: null, owner: null }, null, reads));
 }

@@ -91,7 +91,7 @@ export async function findRemains(
 function findSpare(record: CutRecord, { host, data }: HostServer, unnamed: readonly string[]) {
   const { spares, operator, startedAt } = record;
   const spare = spares.find((each) => each.host === host.name);
-  if (spare !== undefined && (unnamed.length === 0 || host.container === undefined))
+  if (spare !== undefined && (unnamed.length === 0 || host.abilities.hasOwnCut))
     return spare.dataDir === data.dataDir ? spare : undefined;
   const names = showList(spares.map((each) => each.host));
   throw new UsageError(

@@ -49,8 +49,8 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
     ...checks.map((command, at) => checkCommand(command, { what: `check ${at + 1}` })),
   ]);
   const spares = remains === null ? await examineSpares(servers, access) : [];
-  // Pods and containers start when they are made, and some products then found a cluster.
-  const mayHaveFounded = servers.some(({ host }) => host.container) || isOverridden(request, 'empty-cluster');
+  const mayHaveFounded =
+    servers.some(({ host }) => host.abilities.startsWhenMade) || isOverridden(request, 'empty-cluster');
   const refusals = [refuseSpares(spares, mayHaveFounded), gap === null ? null : refuseOpenCut(servers, request, gap)];
   const { obstacles, warnings } = mergeForecasts([
     { obstacles: refusals.filter((refusal) => refusal !== null) },
@@ -170,6 +170,6 @@ function isOverridden({ overrides = [] }: RestoreRequest, rule: string): boolean
 
 function describePlace({ names = {}, servers }: Located): DrillRestore['place'] {
   if (names.statefulset !== undefined) return { kind: 'statefulset', names: [names.statefulset] };
-  const kind = servers.some(({ host }) => host.container) ? 'containers' : 'hosts';
+  const kind = servers.map(({ host }) => host.abilities.plural).find((plural) => plural !== 'hosts') ?? 'hosts';
   return { kind, names: servers.map(({ host }) => host.name) };
 }

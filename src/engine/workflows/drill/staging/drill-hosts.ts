@@ -247,10 +247,11 @@ export class DrillHosts implements MemberControl {
       setAside.map(async (host) => {
         const server = this.server(host);
         const { service, data } = server;
-        // The volume of a container may be readable only after its stop.
-        const isContained = server.host.container !== undefined;
-        const isBack = !isContained && journalsOf(await listData(data), runId).undo?.state === 'done';
-        const permit = isContained ? ({ kind: 'drill-fault' } as const) : ({ kind: 'idle', server, access } as const);
+        const { listsRunningData } = server.host.abilities;
+        const isBack = listsRunningData && journalsOf(await listData(data), runId).undo?.state === 'done';
+        const permit = listsRunningData
+          ? ({ kind: 'idle', server, access } as const)
+          : ({ kind: 'drill-fault' } as const);
         if (!isBack) await this.gate.stop({ name: host, service, permit });
         const { keptIn } = await this.gate.overwrite(host, () => undoDataChange(data, runId));
         return { host, keptIn: [keptIn ?? []].flat() };
@@ -275,7 +276,7 @@ export class DrillHosts implements MemberControl {
     expected: readonly Situation[],
     onEvent?: RunOptions['onEvent'],
   ): Promise<RunReport> {
-    const dataOnHosts = this.servers.some(({ host }) => host.container !== undefined);
+    const dataOnHosts = this.servers.some(({ host }) => !host.abilities.copiesDataByDefault);
     const prepared = await prepareRun({ ...this.options, dataOnHosts, caseDir, onEvent, within: this.change });
     try {
       if (prepared.conflict !== null) throw prepared.conflict;

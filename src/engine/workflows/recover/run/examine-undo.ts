@@ -39,8 +39,11 @@ async function examineHost(
 ): Promise<UndoHost & { readonly inEffect: readonly string[] }> {
   const { host, service, data } = server;
   const own = journal.changes.filter((change) => change.host === host.name).map(({ changeId }) => changeId);
-  // The volume of a container may be readable only after its stop. For pods, the shared record shows a later run.
-  const [isRunning, listing] = await Promise.all([service.isRunning(), host.container ? null : listData(data)]);
+  // Where there is no listing, as for pods, the shared record shows a later run.
+  const [isRunning, listing] = await Promise.all([
+    service.isRunning(),
+    host.abilities.listsRunningData ? listData(data) : null,
+  ]);
   const inEffect = listing === null ? [] : listChangesInEffect(listing);
   const isPending = listing === null ? own.length > 0 : own.some((changeId) => isLeftToUndo(listing, changeId));
   const last = own.findLast((changeId) => inEffect.includes(changeId));

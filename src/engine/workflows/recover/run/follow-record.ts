@@ -107,7 +107,7 @@ export async function findUnrecordedRebuild(
 ): Promise<StatedLoss | null> {
   const [only, other] = hostsWith(course, 'keep');
   const isGrowing = other === undefined && course.voters === 1 && hostsWith(course, 'rejoin', 'join').length > 0;
-  if (only === undefined || !isGrowing || only.server.host.container !== undefined) return null;
+  if (only === undefined || !isGrowing || !only.server.host.abilities.listsRunningData) return null;
   if (journal.isOpen || records.found.recovery !== undefined) return null;
   const { journals } = await listData(only.server.data);
   const installed = journals.find(

@@ -208,7 +208,7 @@ async function setAside(steps: Steps, host: SurveyedHost, rejoin: Rejoin): Promi
   const { journal } = steps;
   await steps.take('set-aside', host, async () => {
     // An earlier attempt may have been interrupted while it gave a container its first data.
-    if (host.server.host.container !== undefined || (await isLeftHalfSwapped(host)))
+    if (!host.server.host.abilities.changesSettings || (await isLeftHalfSwapped(host)))
       await steps.gate.overwrite(host.name, () => finishInterruptedChange(host.server.data));
     await rejoin.setAside();
     const { keptIn } = rejoin.outcome;

@@ -160,7 +160,7 @@ async function keepServerProgram({ server, isRunning }: SurveyedHost, { dataOnHo
     dataOnHosts === true &&
     rehearsal !== undefined &&
     isRunning &&
-    !server.host.container &&
+    server.host.abilities.hasServerProgram &&
     needsKeptProgram(server)
   )
     await keepProgram(server, await listData(server.data));

@@ -260,7 +260,7 @@ async function startAgain({ host, service }: HostServer, gate: Gate): Promise<bo
 /** A join makes changes that the journal does not list: it sets a useless attempt aside, and gives a container its first data. */
 async function finishUnlistedChange({ data, host }: HostServer, { changes }: RunJournal): Promise<void> {
   const listing = await listData(data);
-  const open = host.container === undefined ? findInterruptedSetAside(listing) : unfinishedJournal(listing);
+  const open = host.abilities.changesSettings ? findInterruptedSetAside(listing) : unfinishedJournal(listing);
   if (open !== undefined && !changes.some(({ changeId }) => open.name.endsWith(changeId)))
     await finishInterruptedChange(data);
 }

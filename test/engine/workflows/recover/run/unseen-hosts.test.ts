@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { formatCommand } from '../../../../../src/engine/model/command.ts';
+import { MACHINE_ABILITIES } from '../../../../../src/engine/sites/abilities.ts';
 import type { OldVoter } from '../../../../../src/engine/model/run-report.ts';
 import { type FailedConnection, type Host, HostError, type Reach } from '../../../../../src/engine/sites/host.ts';
 import { onReachable } from '../../../../../src/engine/workflows/recover/run/survey.ts';
@@ -19,7 +20,15 @@ function hostOn(name: string, network: Network = {}): Host {
     if (found === 'fails') throw new HostError(name, 'forwarding', 'it cannot try', '');
     return found;
   };
-  return { name, target: `ops@${name}`, run: unused, forward: unused, close: unused, reach };
+  return {
+    abilities: MACHINE_ABILITIES,
+    name,
+    target: `ops@${name}`,
+    run: unused,
+    forward: unused,
+    close: unused,
+    reach,
+  };
 }
 
 function failureOf(name: string, changes: Partial<FailedConnection> = {}): HostError {
