@@ -38,6 +38,14 @@ export function openReportCommand({ drillId }: DrillRecord, recordFile: string, 
   return command('drill report', [recordFile], { o: `report-${drillId}.html` });
 }
 
+/** Warns of each time that has become much slower. `drillScreen` has a line of its own for them. */
+export function warnOfRegressions(record: DrillRecord, past: readonly DrillRecord[], directory: string): Finding[] {
+  const fix = commandText('drill history', [], givenFlags({ history: historyFlag() }, { history: directory }));
+  return history
+    .findRegressions(record, past)
+    .map((regression) => finding('drill-regression', 'warn', describeRegression(regression), { fix }));
+}
+
 interface DrillRequest {
   /** The name of a scenario, or a drill file. */
   readonly scenario: string;
@@ -256,10 +264,6 @@ export class DrillSession {
     const hosts = this.hostsDown();
     const onHosts =
       hosts === null ? [] : [finding('still-down', 'error', hosts.problem, { fix: await this.adviseOnHosts() })];
-    const fix = commandText('drill history', [], givenFlags({ history: historyFlag() }, flags));
-    const regressions = history
-      .findRegressions(record, past.records)
-      .map((regression) => finding('drill-regression', 'warn', describeRegression(regression), { fix }));
     const stored = this.storedValues();
     return {
       data: record,
@@ -267,7 +271,7 @@ export class DrillSession {
         ...past.findings,
         ...onHosts,
         ...down.map(({ name, line }) => stillDown(name, line)),
-        ...regressions,
+        ...warnOfRegressions(record, past.records, flags.history),
         ...stored,
       ],
       findingsDecide: false,

@@ -42,7 +42,7 @@ import { drillScreen } from '../render/drill.ts';
 import { showInstruction } from '../render/new-member.ts';
 import { restorePlanScreen } from '../render/restore-plan.ts';
 import { findingLines } from '../render/screen.ts';
-import { type DrillSession, openReportCommand } from './drill-session.ts';
+import { type DrillSession, openReportCommand, warnOfRegressions } from './drill-session.ts';
 import { phaseLines } from './lab-frame.ts';
 
 type RestoreFlags = LiveFlagValues &
@@ -209,7 +209,7 @@ function answer(
   ];
   return {
     data: record,
-    findings,
+    findings: [...findings, ...warnOfRegressions(record, past.records, flags.history)],
     findingsDecide: false,
     exits: [history.drillExitCode(record), ...(isClean ? [] : [EXIT.partial])],
     next: [isClean ? openReportCommand(record, recordFile, flags.output) : repeat],

@@ -7,18 +7,17 @@ import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
 import { type Answer, BaseCommand, type EarlyEnd } from '../../cli/frame/base-command.ts';
 import { showWarning } from '../../cli/frame/output-options.ts';
-import { historyFlag } from '../../cli/practice/drill-session.ts';
-import { describeRegression } from '../../cli/render/drill.ts';
+import { historyFlag, warnOfRegressions } from '../../cli/practice/drill-session.ts';
 import { snapshotRehearsalLines } from '../../cli/render/rehearsal.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
-import { command, type CommandFlags, commandText, formatCommand } from '../../engine/model/command.ts';
+import { command, type CommandFlags, formatCommand } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { withLocalCopies } from '../../engine/sites/paths/remote-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { findRegressions, keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
+import { keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
 import { DEFAULT_LABEL, recordOfFailure, recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
 import type { Attempt } from '../../engine/workflows/repository/attempts/attempt.ts';
 import { rehearseSnapshot, type SnapshotRehearsalOptions } from '../../engine/operations/rehearse/rehearse-snapshot.ts';
@@ -118,11 +117,7 @@ because the server program is not installed or Vault stayed sealed.`;
     const warnings = [
       ...findings,
       ...past.findings,
-      ...(record === null ? [] : findRegressions(record, past.records)).map((regression) =>
-        finding('drill-regression', 'warn', describeRegression(regression), {
-          fix: commandText('drill history', [], kept),
-        }),
-      ),
+      ...(record === null ? [] : warnOfRegressions(record, past.records, flags.history)),
     ];
     const fix = 'Do not rely on this snapshot until you know the cause. Rehearse an earlier one, and take a new one';
     return {

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { DrillRecord } from '../../../src/engine/model/drill-record.ts';
+import type { Finding } from '../../../src/engine/model/finding.ts';
 import { BIN, ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
@@ -65,6 +66,21 @@ describe('live: a restore drill on this machine', function () {
     const drawn = ['a', 'a', 'b', 'c', 'd', 'e'].map((seed) => drill(0, '--seed', seed).restore?.reached?.index);
     assert.equal(drawn[0], drawn[1]);
     assert.ok(new Set(drawn).size > 1);
+  });
+
+  it('warns of an RTO that is far above those of earlier drills in the same kind of place', () => {
+    const { restore, ...earlier } = drill(0);
+    const warnings = (kind: string): string[] => {
+      fs.mkdirSync(at(kind));
+      for (const drillId of ['2026-01-01-aaaa', '2026-01-01-bbbb']) {
+        const fast = { ...earlier, drillId, rtoMs: 10, restore: { ...restore, place: { kind, names: [] } } };
+        fs.writeFileSync(at(`${kind}/${drillId}.json`), JSON.stringify(fast));
+      }
+      const { findings } = tool(['drill', 'run', 'restore', '--repo', at('repo'), '--history', at(kind)]);
+      return findings.map(({ rule, fix }: Finding) => `${rule}: ${fix}`);
+    };
+    assert.deepEqual(warnings('local'), [`drill-regression: raft-inspector drill history --history ${at('local')}`]);
+    assert.deepEqual(warnings('containers'), []);
   });
 
   it('fails on a check and on a missed objective, also from a drill file', () => {

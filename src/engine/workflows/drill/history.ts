@@ -224,7 +224,9 @@ export function runsBefore(
 
 /** Finds the measures that are more than 50% worse than the median of the last runs, even if they are within limits. */
 export function findRegressions(record: DrillRecord, history: readonly DrillRecord[]): Regression[] {
-  const before = runsBefore(record, history).slice(-TREND_RUNS);
+  // A restore onto spares takes much longer than one on this machine.
+  const isSamePlace = ({ restore }: DrillRecord): boolean => restore?.place.kind === record.restore?.place.kind;
+  const before = runsBefore(record, history).filter(isSamePlace).slice(-TREND_RUNS);
   return (['rtoMs', 'electionMs'] as const).flatMap((measure) => {
     const measured = record[measure];
     const past = before.flatMap((run) => (run[measure] === null ? [] : [run[measure]]));
