@@ -42,6 +42,12 @@ describe('flags with two spellings', () => {
     assert.equal(runCli([...init, '--cluster-kind', 'consul', '--engine', 'etcd']).code, 2);
   });
 
+  it('drill run answers --product without a cluster with the command for temporary servers', () => {
+    const { code, stderr } = runCli(['drill', 'run', 'quorum-loss-3', '--product', 'etcd', '-o', 'results']);
+    assert.equal(code, 2);
+    assert.match(stderr, /^Next: raft-inspector drill run quorum-loss-3 --output results --engine etcd$/m);
+  });
+
   it('inspect log selects the same entries with either spelling, and refuses two first indexes', () => {
     const log = ['inspect', 'log', 'fixtures/native/v1-healthy/n1'];
     const indexes = (...flags: string[]): number[] =>

@@ -35,6 +35,7 @@ const GUESSES: readonly (readonly [string, string])[] = [
   ['doctor --host a b c', 'doctor --host a,b,c'],
   ['kv get --host a b key', 'kv get key --host a,b'],
   ['logs etcd-1', 'doctor --host etcd-1'],
+  ['bench write --product etcd', 'bench write --against etcd'],
   // etcdctl
   ['member list --endpoints=a:1,b:2 -w table', 'member list --endpoint a:1,b:2 --format table'],
   ['--endpoints a:1 endpoint health --cluster', 'doctor --endpoint a:1'],

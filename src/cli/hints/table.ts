@@ -343,7 +343,7 @@ export const FLAG_HABITS: readonly FlagHabit[] = [
     note: 'Name the pods by their StatefulSet: --statefulset <namespace>/<name>',
   }),
   renamed('kube-context', 'context'),
-  renamed('kind, type, engine, backend', 'cluster-kind, engine'),
+  renamed('kind, type, engine, backend, product, cluster-kind', 'cluster-kind, engine, against'),
   renamed('config, config-file, unit, manifest', 'from'),
   toggle('cluster, all, A, all-namespaces, stale, learner, non-voter, mark-compacted', { action: 'drop' }),
   option('port, p', { to: ['endpoint'], action: 'stop', note: 'Write the port into --endpoint <host:port>' }),

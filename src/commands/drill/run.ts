@@ -118,6 +118,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
       );
     const clusterFlags = givenFlags({ ...hookFlags, ...liveFlags, confirm: changeFlags.confirm }, flags);
     const isStaging = Object.keys(clusterFlags).length > 0;
+    if (Object.keys(clusterFlags).join() === 'cluster-kind') throw productWithoutCluster(args.scenario, flags);
     if (args.scenario === undefined && !isStaging)
       throw new UsageError('no scenario given', 'See its help', { next: [helpCommand('drill run')] });
     if (isStaging && flags.engine !== undefined)
@@ -227,6 +228,17 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
   protected override answerInterrupts(): () => void {
     return this.session.handleInterrupts();
   }
+}
+
+/** It is not taken for --engine, because a drill on temporary servers would pass without touching the cluster that was meant. */
+function productWithoutCluster(scenario: string | undefined, flags: DrillFlags): UsageError {
+  const { output, history, seed } = DrillRun.flags;
+  const kept = givenFlags({ output, history, seed }, flags);
+  return new UsageError(
+    '--product and --cluster-kind describe a cluster of your own, and none is named',
+    'Name it with --host, --statefulset or --container. For temporary servers on this machine, use --engine',
+    { next: [command('drill run', [scenario ?? 'failover'], { ...kept, engine: flags['cluster-kind'] })] },
+  );
 }
 
 /**
