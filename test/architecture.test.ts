@@ -59,7 +59,7 @@ const WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
 
 /** The parts of workflows that run practice clusters, which consist of the embedded engine. */
 const PRACTICE =
-  /^engine\/workflows\/(?:lab\/|drill\/(?:stage\/lab-stage|scenarios\/(?:disks|failover|partition))\.ts)/;
+  /^engine\/workflows\/(?:lab\/|bench\/certificates\.ts|drill\/(?:stage\/lab-stage|scenarios\/(?:disks|failover|partition))\.ts)/;
 
 /** What each folder may import from, besides itself and `engine/errors.ts`. */
 const ARROWS: Readonly<Record<string, readonly string[]>> = {

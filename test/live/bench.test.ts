@@ -54,6 +54,15 @@ describe('live: bench', function () {
     );
   });
 
+  it('bench write measures etcd without TLS, and then with it', async function () {
+    if ((await findEtcd()) === null) return skipWithout(this, 'etcd is not on PATH');
+    const { data } = await bench('bench write', '--duration', '300ms', '--clients', '4', '--against', 'etcd');
+    assert.deepEqual(
+      data.results.map(({ engine, figures }) => [engine, figures.perSecond! > 0]),
+      ['native', 'etcd', 'etcd-tls'].map((engine) => [engine, true]),
+    );
+  });
+
   it('bench election kills a leader, and bench snapshot trims a log', async () => {
     const election = await bench('bench election', '--max-gap', '1ms');
     assert.deepEqual([election.exit.code, election.data.results[0]!.figures.maxMs! > 1], [10, true]);

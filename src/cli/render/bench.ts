@@ -1,13 +1,19 @@
-import { type BenchRecord, type BenchSettings, type Figure, FIGURES } from '../../engine/model/bench-record.ts';
+import {
+  type BenchRecord,
+  type BenchResult,
+  type BenchSettings,
+  type Figure,
+  FIGURES,
+} from '../../engine/model/bench-record.ts';
 import { capitals, hang, head, mark, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import { showDuration, showSize, counted } from '../../engine/model/measure-words.ts';
 
 /** The screen of every `bench` command. */
 export function* benchLines({ verdict, settings, machine, results, limits }: BenchRecord, style: Style): Lines {
-  const [ours, other] = results;
-  const ratio = (figure: Figure): string | null => {
-    const [own, theirs] = [ours?.figures[figure], other?.figures[figure]];
+  const [ours, ...others] = results;
+  const ratio = (figure: Figure, other: BenchResult): string | null => {
+    const [own, theirs] = [ours?.figures[figure], other.figures[figure]];
     return own == null || !theirs ? null : (own / theirs).toFixed(2);
   };
   const count =
@@ -16,12 +22,16 @@ export function* benchLines({ verdict, settings, machine, results, limits }: Ben
   const figures = (Object.keys(FIGURES) as Figure[]).filter((figure) => ours?.figures[figure] !== undefined);
   yield* table(style, figures, [
     { header: '', cell: (figure) => FIGURES[figure].title },
-    ...results.map((result) => ({
-      header: result === ours ? 'EMBEDDED' : result.software.toUpperCase(),
-      align: 'right' as const,
-      cell: (figure: Figure) => showFigure(figure, result.figures[figure]),
-    })),
-    { header: 'RATIO', align: 'right', when: other !== undefined, cell: ratio },
+    { header: 'EMBEDDED', align: 'right', cell: (figure) => showFigure(figure, ours?.figures[figure]) },
+    ...others.flatMap((other, at) => [
+      {
+        // The second column is the same product again.
+        header: at === 0 ? other.software.toUpperCase() : 'WITH TLS',
+        align: 'right' as const,
+        cell: (figure: Figure) => showFigure(figure, other.figures[figure]),
+      },
+      { header: 'RATIO', align: 'right' as const, cell: (figure: Figure) => ratio(figure, other) },
+    ]),
   ]);
   for (const { figure, limit, baseline, measured, met } of limits) {
     const bound = `${FIGURES[figure].better === 'more' ? 'at least' : 'at most'} ${showFigure(figure, limit)}`;

@@ -64,7 +64,7 @@ export interface BenchRecord {
   readonly verdict: 'pass' | 'fail';
   readonly settings: BenchSettings;
   readonly machine: BenchMachine;
-  /** The embedded engine first. */
+  /** The embedded engine first, then another product without TLS and, for writes, with it (`etcd-tls`). */
   readonly results: readonly BenchResult[];
   readonly limits: readonly (BenchLimit & { readonly measured: number | null; readonly met: boolean })[];
 }

@@ -11,8 +11,14 @@ export const START_MS = 60_000;
 
 export type ReadConsistency = 'linearizable' | 'stale';
 
-/** Starts a cluster that is configured for this benchmark in an empty directory, which the caller removes. */
-export type StartBench = (directory: string, settings: BenchSettings) => Promise<BenchCluster>;
+/** The certificates for mutual TLS among a benchmark's members on 127.0.0.1, and with their client, as PEM. */
+export type BenchTls = Readonly<Record<'member' | 'client', Readonly<Record<'ca' | 'certificate' | 'key', string>>>>;
+
+/**
+ * Starts a cluster that is configured for this benchmark in an empty directory, which the caller removes. The embedded
+ * engine always uses mutual TLS, and another product only if it gets `tls`.
+ */
+export type StartBench = (directory: string, settings: BenchSettings, tls?: BenchTls) => Promise<BenchCluster>;
 
 /** Real servers on loopback and one client, started for a measurement. Members are numbered from 0. */
 export interface BenchCluster {

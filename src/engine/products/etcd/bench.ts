@@ -1,6 +1,8 @@
+import fs from 'node:fs';
 import path from 'node:path';
 import {
   type BenchCluster,
+  type BenchTls,
   CALL_MS,
   type ReadConsistency,
   START_MS,
@@ -19,16 +21,27 @@ const COMPARABLE_TIMING = ['--heartbeat-interval', '30', '--election-timeout', '
 export async function openBench(): Promise<StartBench | null> {
   const etcd = await findEtcd();
   if (etcd === null) return null;
-  return async (directory, { nodes, kind }) => {
+  return async (directory, { nodes, kind }, tls) => {
     const free = await freePorts(2 * nodes);
     const ports = free.slice(nodes).map((peer, at) => ({ client: free[at] ?? 0, peer }));
-    const cluster = new EtcdBench(etcd, directory, ports, kind === 'election' ? COMPARABLE_TIMING : []);
+    const flags = [...(kind === 'election' ? COMPARABLE_TIMING : []), ...(tls ? writeTls(directory, tls.member) : [])];
+    const cluster = new EtcdBench(etcd, directory, ports, flags, tls?.client);
     await Promise.all(ports.map((_, at) => cluster.restart(at)));
     return cluster;
   };
 }
 
-/** etcd servers without TLS. Calls go to the leader, and to the next member after a failure. */
+/** Writes the members' certificate, and returns the flags that make clients and peers show theirs. */
+function writeTls(directory: string, { ca, certificate, key }: BenchTls['member']): string[] {
+  const files = Object.entries({ 'trusted-ca-file': ca, 'cert-file': certificate, 'key-file': key });
+  for (const [name, text] of files) fs.writeFileSync(path.join(directory, name), text, { mode: 0o600 });
+  return ['--', '--peer-'].flatMap((prefix) => [
+    `${prefix}client-cert-auth`,
+    ...files.map(([name]) => `${prefix}${name}=${path.join(directory, name)}`),
+  ]);
+}
+
+/** etcd servers. Calls go to the leader, and to the next member after a failure. */
 class EtcdBench implements BenchCluster {
   readonly software: string;
   readonly snapshotClient = null;
@@ -41,9 +54,10 @@ class EtcdBench implements BenchCluster {
     private readonly directory: string,
     private readonly ports: readonly StartedEtcd['ports'][],
     private readonly flags: readonly string[],
+    private readonly tls: BenchTls['client'] | undefined,
   ) {
-    this.software = `etcd ${etcd.version}`;
-    this.clients = ports.map(({ client }) => new LeanGrpc(client));
+    this.software = `etcd ${etcd.version}${tls ? ' with TLS' : ''}`;
+    this.clients = ports.map(({ client }) => new LeanGrpc(client, tls));
   }
 
   get pids(): number[] {
@@ -84,13 +98,15 @@ class EtcdBench implements BenchCluster {
   }
 
   async restart(member: number): Promise<void> {
+    const scheme = this.tls ? 'https' : 'http';
     this.servers[member] = await startEtcd({
       binary: this.etcd.binary,
       name: `e${member}`,
       dataDir: path.join(this.directory, `e${member}`),
       ports: this.ports[member],
-      initialCluster: this.ports.map(({ peer }, at) => `e${at}=http://127.0.0.1:${peer}`).join(','),
+      initialCluster: this.ports.map(({ peer }, at) => `e${at}=${scheme}://127.0.0.1:${peer}`).join(','),
       extra: this.flags,
+      tls: this.tls,
       readyMs: START_MS,
     });
   }

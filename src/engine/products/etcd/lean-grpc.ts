@@ -1,4 +1,6 @@
 import net from 'node:net';
+import tls from 'node:tls';
+import type { BenchTls } from '../../live/servers/driver.ts';
 import { toPlain } from '../../model/bytes.ts';
 import type { EtcdMethod } from './live/methods.ts';
 
@@ -24,14 +26,17 @@ interface Call {
 }
 
 /**
- * Makes unary gRPC calls without TLS to a server that the benchmark has started. The gRPC library, and even Node's
+ * Makes unary gRPC calls to a server that the benchmark has started. The gRPC library, and even Node's
  * HTTP/2 alone, use more CPU per call than etcd needs to answer it, so on shared cores a benchmark would mostly measure
  * them. Response headers are not decoded, so a failed call has no message.
  */
 export class LeanGrpc {
   private connection: Connection | null = null;
 
-  constructor(private readonly port: number) {}
+  constructor(
+    private readonly port: number,
+    private readonly pems: BenchTls['client'] | undefined,
+  ) {}
 
   call<Request, Response>(
     method: EtcdMethod<Request, Response>,
@@ -40,7 +45,7 @@ export class LeanGrpc {
   ): Promise<Response> {
     const message = method.request.encode(request).finish();
     const body = Buffer.concat([Buffer.of(0), u32(message.length), message]);
-    if (this.connection?.isOpen !== true) this.connection = new Connection(this.port);
+    if (this.connection?.isOpen !== true) this.connection = new Connection(this.port, this.pems);
     const { connection } = this;
     return new Promise<Buffer>((resolve, reject) => {
       const timer = setTimeout(() => connection.cancel(id), timeoutMs);
@@ -70,8 +75,20 @@ class Connection {
   private initialWindow = DEFAULT_WINDOW;
   private receivedBytes = 0;
 
-  constructor(port: number) {
-    this.socket = net.connect({ host: '127.0.0.1', port, noDelay: true });
+  constructor(port: number, pems: BenchTls['client'] | undefined) {
+    const address = { host: '127.0.0.1', port };
+    this.socket =
+      pems === undefined
+        ? net.connect(address)
+        : tls.connect({
+            ...address,
+            ca: pems.ca,
+            cert: pems.certificate,
+            key: pems.key,
+            minVersion: 'TLSv1.3',
+            ALPNProtocols: ['h2'],
+          });
+    this.socket.setNoDelay(true);
     this.socket.on('data', (bytes: Buffer) => this.take(bytes));
     // The close that follows ends every call.
     this.socket.on('error', () => undefined).on('close', () => this.calls.forEach((call) => this.end(call, null)));
@@ -88,7 +105,8 @@ class Connection {
     this.nextId += 2;
     this.calls.set(call.id, call);
     this.sending.add(call);
-    const headers = this.headers.get(path) ?? encodeHeaders(path);
+    const headers =
+      this.headers.get(path) ?? encodeHeaders(this.socket instanceof tls.TLSSocket ? 'https' : 'http', path);
     this.headers.set(path, headers);
     this.send(FRAME.headers, FLAG.endHeaders, call.id, headers);
     this.sendBodies();
@@ -181,8 +199,8 @@ class Connection {
 }
 
 /** HPACK literals without indexing (RFC 7541, section 6.2.2); every text is shorter than 127 bytes. */
-function encodeHeaders(path: string): Buffer {
-  const headers = { ':method': 'POST', ':scheme': 'http', ':path': path, ':authority': 'localhost' };
+function encodeHeaders(scheme: 'http' | 'https', path: string): Buffer {
+  const headers = { ':method': 'POST', ':scheme': scheme, ':path': path, ':authority': 'localhost' };
   const literal = (text: string): string => String.fromCharCode(text.length) + text;
   const fields = Object.entries({ ...headers, 'content-type': 'application/grpc', te: 'trailers' });
   return Buffer.from(fields.map(([name, value]) => `\0${literal(name)}${literal(value)}`).join(''), 'latin1');

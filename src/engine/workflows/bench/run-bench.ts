@@ -16,6 +16,7 @@ import {
 } from '../../model/bench-record.ts';
 import { showSize } from '../../model/measure-words.ts';
 import { productNamed } from '../../products/index.ts';
+import { issueBenchTls } from './certificates.ts';
 import { percentile, measureElections, measureReads, measureSnapshot, measureWrites } from './measures.ts';
 import { readTextFile } from '../../system/text-file.ts';
 
@@ -90,8 +91,8 @@ export interface BenchOptions extends Tool {
 const COPIES_OF_STATE = 5;
 
 /**
- * Runs a benchmark, with a new cluster for each round. With `against`, the two products take turns, so that a change in
- * the machine's speed affects both alike.
+ * Runs a benchmark, with a new cluster for each round. With `against`, the products take turns, so that a change in the
+ * machine's speed affects them alike. The other product's writes are measured without TLS, and then with it.
  */
 export async function runBench(settings: BenchSettings, options: BenchOptions): Promise<BenchResult[]> {
   const { kind, nodes, runs } = settings;
@@ -99,6 +100,8 @@ export async function runBench(settings: BenchSettings, options: BenchOptions): 
   const starters = await Promise.all(
     engines.map(async (engine) => [engine, await openBench(engine, options)] as const),
   );
+  if (options.against !== undefined && kind === 'write')
+    starters.push([`${options.against}-tls`, withTls(await openBench(options.against, options))]);
   const results = new Map<string, BenchResult>();
   const count = kind === 'election' ? 1 : runs;
   for (let round = 1; round <= count; round++)
@@ -121,6 +124,11 @@ export async function openBench(engine: string, tool: Tool): Promise<StartBench>
   const start = await server?.openBench?.(tool);
   if (start != null) return start;
   throw new UsageError(`${title} was not found`, `Put it on PATH, or name it in ${server?.binaryVariable}`);
+}
+
+/** Gives another product the mutual TLS that the embedded engine always uses. */
+export function withTls(start: StartBench): StartBench {
+  return async (directory, settings) => await start(directory, settings, await issueBenchTls());
 }
 
 function measure(cluster: BenchCluster, settings: BenchSettings, onKill: (number: number) => void): Promise<Figures> {
