@@ -64,10 +64,11 @@ describe('restore drills in the history of a repository', () => {
     };
     const asOf = { index: 5, time: null, bound: 'exact' };
     const restored = { path: 'a.snap', bytes: 0, takenAt: null, sha256: DIGEST, asOf, replayed: 0 };
-    const restore = (fetched: object, report: object = {}, isChosenPoint = false) =>
+    const findOrigin = () => readCatalog(store).then((catalog) => ({ catalog, backup: catalog.backups[0] }));
+    const restore = async (fetched: object, report: object = {}, isChosenPoint = false) =>
       recordRestore(
         store,
-        { ...whole, ...fetched } as never,
+        { ...whole, origin: await findOrigin(), ...fetched } as never,
         { state: 'done', product: 'etcd', startedAt: new Date().toISOString(), restored, ...report } as never,
         { tool: '1', isChosenPoint },
       );

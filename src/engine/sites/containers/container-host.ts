@@ -33,7 +33,12 @@ import { localAddresses, reachPublished, resolveHere, THIS_MACHINE } from './thi
 /** How the machine gets to an address that the container uses. */
 type Way =
   | { readonly kind: 'direct' | 'published'; readonly address: string }
-  | { readonly kind: 'relayed'; readonly address: string; readonly entrance: Entrance; readonly startedAt: string }
+  | {
+      readonly kind: 'relayed';
+      readonly address: string;
+      readonly entrance: Entrance;
+      readonly startedAt: string | null;
+    }
   | { readonly kind: 'stopped' }
   | { readonly kind: 'unpublished'; readonly container: Inspected };
 
@@ -275,7 +280,7 @@ export class ContainerHost implements Host, Container {
       kind: 'relayed',
       address: joinAddress(host, port),
       entrance,
-      startedAt: container.State.StartedAt,
+      startedAt: cut === null ? null : container.State.StartedAt,
     });
     // Docker shows a gateway there that the machine does not have, and ports that are no longer published.
     if (cut !== null && engine.name === 'docker') return relayed(entranceTo(engine, cut.name, this.image), cut.address);
@@ -308,14 +313,17 @@ export class ContainerHost implements Host, Container {
   }
 }
 
-/** A trial costs as much as the connection that follows it, so that is made once for each start of a container. */
+/**
+ * A trial costs as much as the connection that follows it. In a drill, which is timed, it is therefore made once for each
+ * start of a container. If the server ends without its container, the connection is then reset and not refused.
+ */
 async function tryRelayed(
   { entrance, address, startedAt }: Extract<Way, { kind: 'relayed' }>,
   timeoutMs: number,
   { toForward }: ReachOptions,
 ): Promise<Reach> {
   const listener = `${address} ${startedAt}`;
-  if (toForward === true && entrance.answered.has(listener)) return 'open';
+  if (toForward === true && startedAt !== null && entrance.answered.has(listener)) return 'open';
   const answer = (await tryConnection(entrance, address, timeoutMs)) ?? 'silent';
   if (answer === 'open') entrance.answered.add(listener);
   else entrance.answered.delete(listener);

@@ -35,7 +35,7 @@ export interface StoredSnapshot {
   discard(): void;
 }
 
-export interface FetchedTimeline extends Omit<FetchedBackup, 'damage' | 'stored'> {
+export interface FetchedTimeline extends Omit<FetchedBackup, 'origin' | 'damage' | 'stored'> {
   readonly timeline: number;
   /** The id under which the cluster was last known. */
   readonly clusterId: string | null;

@@ -13,7 +13,7 @@ import { readExistingCatalog } from './catalog.ts';
 import type { Damage, DamagedObject } from './damage.ts';
 import { decryptWith, type Transform } from './encryption.ts';
 import { type Choice, chooseRestore, type Target } from './history/target.ts';
-import type { Backup, Point } from './history/types.ts';
+import type { Backup, Point, Catalog } from './history/types.ts';
 import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
 import { DamagedObjectError, readLog, VanishedError } from './read-log.ts';
@@ -31,6 +31,8 @@ export interface FetchedBackup {
   readonly snapshot: SnapshotSource;
   /** The size and the digest of the snapshot's object. The digest is empty if its record was lost. */
   readonly stored: { readonly bytes: number; readonly sha256: string };
+  /** The repository as it was before the download, and the backup that was taken from it. */
+  readonly origin: { readonly catalog: Catalog; readonly backup: Backup };
   readonly shipped: LogSource;
   /** The last entry that can be restored, and until when it was the cluster's last one. */
   readonly complete: Point;
@@ -74,11 +76,12 @@ export function fetchBackup(
   return chooseAroundDamage(
     store,
     options,
-    async (choice, damage) => {
+    async (choice, damage, catalog) => {
       const { backup, result, warnings } = await tryBackups(choice.backups, open, damage);
       const { end } = choice.timeline;
       return {
         choice,
+        origin: { catalog, backup },
         snapshot: result.snapshot,
         stored: { bytes: backup.record.bytes, sha256: backup.record.sha256 },
         shipped: await fetchLog(store, backup, result.decrypt, directory, options, damage),
@@ -99,15 +102,16 @@ export function fetchBackup(
 export async function chooseAroundDamage<T>(
   store: ObjectStore,
   target: Target,
-  read: (choice: Choice, damage: Map<string, string>) => Promise<T>,
+  read: (choice: Choice, damage: Map<string, string>, catalog: Catalog) => Promise<T>,
   onDamage?: (error: DamagedObjectError) => void,
 ): Promise<T> {
   const damage = new Map<string, string>();
   const vanished = new Set<string>();
   for (;;) {
-    const choice = chooseRestore(await readExistingCatalog(store, damage), target);
+    const catalog = await readExistingCatalog(store, damage);
+    const choice = chooseRestore(catalog, target);
     try {
-      return await read(choice, damage);
+      return await read(choice, damage, catalog);
     } catch (error) {
       if (!(error instanceof DamagedObjectError) || parseSegment({ name: error.object, bytes: 0 }) === null)
         throw error;

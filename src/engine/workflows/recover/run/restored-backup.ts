@@ -57,9 +57,12 @@ export async function recordInRepository({ store, fetched }: RunBackup, report: 
   const { recordRestore } = await import('../../repository/attempts/restore.ts');
   const isChosenPoint = isRewind(options) || options.timeline !== undefined;
   const recording = recordRestore(store, fetched, report, { tool: options.tool, isChosenPoint });
-  const findings = await Promise.race([recording.catch(() => null), delay(RECORD_MS, null, { ref: false })]);
-  if (findings?.length !== 0)
-    options.onWarning?.(
-      `The restore could not be recorded in ${store.location}, so doctor will not count it as a proof.`,
-    );
+  const problem = await Promise.race([
+    recording.then(
+      ([first]) => first?.message ?? null,
+      (error: Error) => error.message,
+    ),
+    delay(RECORD_MS, `${store.location} did not answer within ${RECORD_MS / 1000} s`, { ref: false }),
+  ]);
+  if (problem !== null) options.onWarning?.(`doctor may not count this restore as a proof of the backup: ${problem}.`);
 }

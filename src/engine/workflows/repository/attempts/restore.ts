@@ -1,8 +1,6 @@
 // A real restore proves a backup as well as a rehearsal does, so `recover run --repo` adds it to the history.
-import path from 'node:path';
 import type { Finding } from '../../../model/finding.ts';
 import type { RunReport } from '../../../model/run-report.ts';
-import { readCatalog } from '../catalog.ts';
 import { type FetchedBackup, findFlaw } from '../fetch.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { nameByTime } from '../record.ts';
@@ -24,9 +22,7 @@ export async function recordRestore(
   // A run that was continued may have restored an earlier state than the repository holds now.
   const isShort = !isChosenPoint && (restored.asOf.index ?? 0) < fetched.complete.index;
   if (isShort || findFlaw(fetched, !isChosenPoint) !== null) return [];
-  const catalog = await readCatalog(store);
-  const backup = catalog.backups.find(({ record }) => record.sha256 === restored.sha256);
-  if (backup === undefined) return [];
+  const { catalog, backup } = fetched.origin;
   const id = nameByTime(Date.parse(startedAt));
   const recorder = new Recorder(store, newAttempt('restore', isChosenPoint ? 'point' : 'manual', tool, id));
   const { index, time, bound } = restored.asOf;
@@ -35,7 +31,7 @@ export async function recordRestore(
     detail: 'a recovery has restored the backup',
     product,
     basis: (await findBasis(catalog, backup)) ?? undefined,
-    snapshot: { object: `snapshots/${path.basename(restored.path)}`, bytes: restored.bytes, takenAt: restored.takenAt },
+    snapshot: { object: backup.record.object, bytes: restored.bytes, takenAt: restored.takenAt },
     reached: { index, time, bound, replayed: restored.replayed },
   });
   return recorder.findings;
