@@ -3,17 +3,19 @@ import os from 'node:os';
 import path from 'node:path';
 import { CheckFailedError, UnreachableError } from '../../errors.ts';
 import { formatInImage } from '../../sites/inside-server.ts';
-import { reasonInLog } from '../../sites/services/server-log.ts';
+import { adviseOnMemory, explainEnd } from '../../sites/services/start-failure.ts';
 import type { Connection } from '../../live/connection.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
 import type { Issuing, SealRules } from '../../live/join-rules.ts';
 import { showList } from '../../model/measure-words.ts';
 import type { ManualStep } from '../../model/old-members.ts';
+import { mayLackMemory } from '../../model/process-end.ts';
 import { runShell } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
 import { removeDetours } from '../../live/point-client.ts';
 import { type ClusterAccess, withoutRoute } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
+import { measureFailedStart, readServerEnd } from '../../sites/servers/server-end.ts';
 import type { Gate, StartChecks } from '../change/gate.ts';
 
 export interface StartOptions extends Issuing, Pick<StartChecks, 'checkJoins'> {
@@ -64,7 +66,7 @@ export async function startServers(servers: readonly HostServer[], options: Star
         await options.gate.start(server.host.name, server.service, options);
         await waitUntilServing(server, { ...options, progress }, { signal: failed.signal });
       } catch (error) {
-        failed.abort(error);
+        failed.abort(await measureFailedStart(error, server));
       }
       waiting.delete(server);
     }),
@@ -81,10 +83,13 @@ export function watchProcess(server: HostServer): () => Promise<void> {
     const isRunning = await service.isRunning();
     checkedAt = performance.now();
     if (isRunning) return;
-    const reason = reasonInLog(await service.readLog(LOG_LINES));
+    const [end, log] = await Promise.all([readServerEnd(server), service.readLog(LOG_LINES)]);
+    const reason = explainEnd(end, log);
     throw new ServerEndedError(
       `${product.title} on ${host.name} ended after its start${reason === null ? '' : `: ${reason}`}`,
-      `${reason === null ? `Read its log on ${host.name}. ` : ''}Correct the cause, and run the command again`,
+      end !== null && mayLackMemory(end)
+        ? `${adviseOnMemory(end)}. Then run the command again`
+        : `${reason === null ? `Read its log on ${host.name}. ` : ''}Correct the cause, and run the command again`,
     );
   };
 }

@@ -1,15 +1,17 @@
 import { RefusedError } from '../../errors.ts';
-import { printable } from '../../model/control-characters.ts';
+import type { ProcessEnd } from '../../model/process-end.ts';
 import { sleep } from '../../system/wait.ts';
 import { SERVICE_LIMITS, serviceFailure } from '../services/service-waits.ts';
 import type { Service } from '../services/service.ts';
+import { explainEnd, throwIfKilled } from '../services/start-failure.ts';
 import type { ContainerHost } from './container-host.ts';
 import { reasonOf } from './engine.ts';
-import { hasProcess, type Inspected, isStopped } from './inspected.ts';
+import { endOf, hasProcess, type Inspected, isStopped } from './inspected.ts';
 
 /** Podman shows a container as stopped for a moment between two restarts, and a stop has no effect then. */
 const STOP_ATTEMPTS = 5;
 const KILLED = 137;
+const LOG_LINES = 400;
 /** The container may have a long stop timeout of its own. */
 const STOP_MS = 5 * SERVICE_LIMITS.stopMs;
 
@@ -58,8 +60,13 @@ export class ContainerService implements Service {
     await sleep(SERVICE_LIMITS.settleMs);
     const after = await this.host.look();
     if (hasProcess(after)) return;
-    const lastLine = printable((await this.readLog(1))?.trim() ?? '');
-    throw this.failure('start', lastLine || `it exited with ${after.State.ExitCode}`);
+    throwIfKilled(`${this.title} on ${this.host.machine.name} did not start`, endOf(after));
+    const log = await this.readLog(LOG_LINES, after.State.StartedAt);
+    throw this.failure('start', explainEnd(endOf(after), log) ?? 'it ended at once, without an error');
+  }
+
+  async readEnd(): Promise<ProcessEnd | null> {
+    return endOf(await this.host.look());
   }
 
   async release(): Promise<void> {
@@ -77,9 +84,10 @@ export class ContainerService implements Service {
     );
   }
 
-  async readLog(lines: number): Promise<string | null> {
+  /** @param since The log of a container holds all its starts. */
+  async readLog(lines: number, since?: string): Promise<string | null> {
     const { machine, program } = await this.host.engine();
-    const words = [program, 'logs', `--tail=${lines}`, this.host.containerName];
+    const words = [program, 'logs', `--tail=${lines}`, ...(since ? [`--since=${since}`] : []), this.host.containerName];
     const { code, stdout } = await machine.run('exec "$@" 2>&1', words, { maxBytes: 16 * 1024 ** 2 });
     return code === 0 ? stdout : null;
   }

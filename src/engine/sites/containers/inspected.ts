@@ -2,6 +2,7 @@
 import path from 'node:path';
 import { z } from 'zod';
 import { tryParseJson } from '../../model/is-record.ts';
+import { type ProcessEnd, signalOfExitCode } from '../../model/process-end.ts';
 import { isBelow } from '../../system/scope.ts';
 
 const text = z
@@ -35,7 +36,12 @@ const INSPECTED = z.object({
   Name: z.string().transform((name) => name.replace(/^\//, '')),
   Path: text,
   Args: listOf(z.string()),
-  State: z.object({ Status: z.string(), ExitCode: z.number().default(0), StartedAt: text }),
+  State: z.object({
+    Status: z.string(),
+    ExitCode: z.number().default(0),
+    OOMKilled: z.boolean().default(false),
+    StartedAt: text,
+  }),
   Config: z.object({
     Image: text,
     Hostname: text,
@@ -48,6 +54,8 @@ const INSPECTED = z.object({
   HostConfig: z.object({
     AutoRemove: z.boolean().default(false),
     NetworkMode: text,
+    PidMode: text,
+    Memory: z.number().nullish(),
     ExtraHosts: listOf(z.string()),
     Mounts: listOf(z.object({ Target: text, VolumeOptions: z.object({ Subpath: text }).nullish() })),
     RestartPolicy: z.object({ Name: text }).nullish(),
@@ -101,6 +109,14 @@ export function hasProcess({ State }: Inspected): boolean {
 
 export function isStopped({ State }: Inspected): boolean {
   return ['created', 'configured', 'initialized', 'exited', 'stopped', 'dead'].includes(State.Status);
+}
+
+/** Null while it has a process, and after a good end. The engine also sets OOMKilled if only a child was killed. */
+export function endOf(container: Inspected): ProcessEnd | null {
+  const { ExitCode: exitCode, OOMKilled: isOutOfMemory } = container.State;
+  if (hasProcess(container) || exitCode === 0) return null;
+  const memoryLimitBytes = container.HostConfig.Memory || null;
+  return { exitCode, signal: signalOfExitCode(exitCode), isOutOfMemory, memoryLimitBytes };
 }
 
 export function schedulerOf({ Config }: Inspected): string | null {

@@ -50,7 +50,7 @@ export interface ContainerSpec {
   readonly name: string;
   readonly image: string;
   readonly imagePullPolicy?: string;
-  readonly resources?: object;
+  readonly resources?: { readonly limits?: { readonly memory?: string }; readonly requests?: object };
   readonly command?: readonly string[];
   readonly args?: readonly string[];
   readonly workingDir?: string;
@@ -107,7 +107,7 @@ export interface PodSpec {
 interface ContainerState {
   readonly running?: { readonly startedAt?: string };
   readonly waiting?: { readonly reason?: string; readonly message?: string };
-  readonly terminated?: { readonly containerID?: string };
+  readonly terminated?: { readonly containerID?: string; readonly exitCode?: number; readonly reason?: string };
 }
 
 export interface ContainerStatus {

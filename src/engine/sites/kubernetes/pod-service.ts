@@ -2,16 +2,18 @@
 import { PartialError, RefusedError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
 import type { Forecast } from '../../model/forecast.ts';
+import type { ProcessEnd } from '../../model/process-end.ts';
 import { run } from '../../system/process.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 import type { Host } from '../host.ts';
-import { reasonInLog } from '../services/server-log.ts';
 import { SERVICE_LIMITS } from '../services/service-waits.ts';
 import type { Service } from '../services/service.ts';
+import { explainEnd, throwIfKilled } from '../services/start-failure.ts';
 import { forecastPod, mayCreatePod } from './forecast.ts';
 import type { Helper } from './helper.ts';
 import { type Pod, STATE, statusOf, whyUnschedulable } from './objects.ts';
+import { endInPod } from './pod-end.ts';
 import { START_FAULTS } from './pod-standing.ts';
 import { type ImageChange, imagePatch, isStopped, stopOf, withoutStopMark, withStopMark } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
@@ -164,6 +166,10 @@ export class PodService implements Service {
       );
   }
 
+  async readEnd(): Promise<ProcessEnd | null> {
+    return endInPod(await this.workload.api.get('pods', this.host.name), this.container);
+  }
+
   readLog(lines: number): Promise<string | null> {
     return this.workload.api.readLog(this.host.name, this.container, lines);
   }
@@ -218,8 +224,9 @@ export class PodService implements Service {
     const { reason = '', message = reason } = state?.waiting ?? {};
     if (START_FAULTS.includes(reason)) throw this.failure('start', message);
     if (containerID !== undefined && containerID !== earlier) {
-      const said = reasonInLog(await this.readLog(60)) ?? 'it ended at once';
-      throw this.failure('start', said);
+      const end = endInPod(pod, this.container);
+      throwIfKilled(`the server in the ${this.title} did not start`, end);
+      throw this.failure('start', explainEnd(end, await this.readLog(60)) ?? 'it ended at once');
     }
     // A new pod need not wait for the kubelet's next attempt. It must not bring another version, though.
     const isHeldBack =

@@ -152,6 +152,8 @@ export function commandService(
     stop: (onKill) => (stop === undefined ? detected.stop(onKill) : stopByCommand(stop, false, onKill)),
     kill: () => (stop === undefined ? detected.kill() : stopByCommand(stop, true)),
     start: () => (start === undefined ? detected.start() : startByCommand(start)),
+    // The operator's command may start the server outside the unit that has this record.
+    readEnd: async () => (start === undefined ? ((await detected.readEnd?.()) ?? null) : null),
     readLog: async (lines) => (await detected.readLog(lines)) ?? readOutput('start', lines),
   };
 }

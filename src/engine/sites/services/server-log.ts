@@ -36,6 +36,12 @@ export function reasonInLog(log: string | null): string | null {
   return showLogLine(`${withoutFraming(line.trim())}${below}`.replaceAll(': * ', ': '));
 }
 
+/** The same, but only a record with which a program ends. */
+export function fatalInLog(log: string | null): string | null {
+  const isOwn = (line: string): boolean => !/^\s+[^\s=]/.test(line) && !OF_SYSTEMD.test(line) && !GO_FRAME.test(line);
+  return (log ?? '').split('\n').some((line) => isOwn(line) && FATAL.test(line)) ? reasonInLog(log) : null;
+}
+
 /** A logger that panics repeats its message without the error, which only the record before that has. */
 function findFatal(lines: readonly string[]): string | undefined {
   const fatal = lines.filter((line) => FATAL.test(line));

@@ -1,4 +1,5 @@
 import { CLEAR_FORECAST, type Forecast } from '../../model/forecast.ts';
+import type { ProcessEnd } from '../../model/process-end.ts';
 
 /** Stops and starts a server on its host. Each call does nothing if the server is already in the wanted state. */
 export interface Service {
@@ -33,6 +34,11 @@ export interface Service {
   forecast?(purpose?: 'upgrade'): Promise<Forecast>;
   /** The other services that were stopped with the server, and wait for its start. */
   listStopped?(): Promise<string[]>;
+  /**
+   * How its last process has ended. Null if it has ended well, or nothing is recorded. A pod also gives that of the
+   * process before the running one, until that is ready.
+   */
+  readEnd?(): Promise<ProcessEnd | null>;
   /** The end of the server's log, or null if it cannot be found. */
   readLog(lines: number): Promise<string | null>;
 }
@@ -49,6 +55,7 @@ export function extendService(service: Service, changes: Partial<Service>): Serv
     start: (onNotice) => service.start(onNotice),
     forecast: async (purpose) => (await service.forecast?.(purpose)) ?? CLEAR_FORECAST,
     listStopped: async () => (await service.listStopped?.()) ?? [],
+    readEnd: async () => (await service.readEnd?.()) ?? null,
     readLog: (lines) => service.readLog(lines),
     ...changes,
   };

@@ -1,20 +1,22 @@
 import { RefusedError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
 import { CLEAR_FORECAST } from '../../model/forecast.ts';
+import { nameSignal, type ProcessEnd, signalOfExitCode } from '../../model/process-end.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 import type { Host } from '../host.ts';
 import { type FindProcesses, type HostProcess, killablePids, killProcesses } from '../processes.ts';
 import { runTask } from '../task.ts';
-import { reasonInLog } from './server-log.ts';
+import { explainEnd, throwIfKilled } from './start-failure.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
 import type { Service } from './service.ts';
 import { unitProperty, withUnitNeighbours } from './unit-neighbours.ts';
 import type { ShellCommand } from '../../model/command.ts';
 import { commandOn } from '../transports.ts';
 
-const SHOW = 'systemctl show -p ActiveState -p SubState -p Result -p ExecMainStatus -p Job -- "$1"';
+const SHOW =
+  'systemctl show -p ActiveState -p SubState -p Result -p ExecMainStatus,ExecMainCode,MemoryMax -p Job -- "$1"';
 
 const STOP = 'systemctl stop --no-block -- "$1"';
 
@@ -30,6 +32,25 @@ interface UnitState {
   readonly hasJob: boolean;
   /** Such as `failed (exit-code, status 1)`. */
   readonly summary: string;
+  readonly end: ProcessEnd | null;
+}
+
+/** The values of ExecMainCode for a process that a signal has ended, without and with a core dump. */
+const BY_SIGNAL = ['2', '3'];
+
+/** Takes the output of `systemctl show`. */
+export function parseUnitEnd(shown: string): ProcessEnd | null {
+  const value = (name: string): string => unitProperty(shown, name);
+  const [status, isOutOfMemory] = [Number(value('ExecMainStatus')), value('Result') === 'oom-kill'];
+  // After a timeout, it is systemd that has sent the signal.
+  if (['success', 'timeout', ''].includes(value('Result')) || (status === 0 && !isOutOfMemory)) return null;
+  const isSignal = BY_SIGNAL.includes(value('ExecMainCode'));
+  return {
+    exitCode: isSignal || status === 0 ? null : status,
+    signal: isSignal ? nameSignal(status) : signalOfExitCode(status),
+    isOutOfMemory,
+    memoryLimitBytes: Number.isSafeInteger(Number(value('MemoryMax'))) ? Number(value('MemoryMax')) || null : null,
+  };
 }
 
 function parseUnit(shown: string): UnitState {
@@ -41,6 +62,7 @@ function parseUnit(shown: string): UnitState {
     awaitsRestart: value('SubState').startsWith('auto-restart'),
     hasJob,
     summary: `${value('ActiveState')}${result}`,
+    end: parseUnitEnd(shown),
   };
 }
 
@@ -86,6 +108,7 @@ export function systemdService(host: Host, unit: string, findProcesses: FindProc
       const block = findBlock(host, unit, await runTask(host, `ask systemd about ${unit}`, script, [unit]));
       return { ...CLEAR_FORECAST, obstacles: block === null ? [] : [block] };
     },
+    readEnd: async () => (await readUnit()).end,
     readLog: (lines) => readUnitLog(host, unit, lines),
     async isRunning() {
       const { isActive, processes } = await readState();
@@ -133,11 +156,12 @@ export function systemdService(host: Host, unit: string, findProcesses: FindProc
         { ...POLLING, timeoutMs: SERVICE_LIMITS.startMs },
       );
       if (outcome === 'started') return;
+      throwIfKilled(`${unit} on ${host.name} did not start`, state.end);
       throw serviceFailure(
         host,
         unit,
         'start',
-        reasonInLog(await readUnitLog(host, unit, 400, since)) ?? `it is ${state.summary}`,
+        explainEnd(state.end, await readUnitLog(host, unit, 400, since)) ?? `it is ${state.summary}`,
       );
     },
   });
