@@ -9,6 +9,7 @@ import {
   pathOnMachine,
   publishedAt,
 } from '../../src/engine/sites/containers/inspected.ts';
+import { firstFreeAddress } from '../../src/engine/sites/containers/next-address.ts';
 import { resolveHere } from '../../src/engine/sites/containers/this-machine.ts';
 import { containerTargets, flagsOfTargets } from '../../src/engine/sites/containers/transport.ts';
 import { kindInContainer } from '../../src/engine/sites/servers/find/contained.ts';
@@ -40,6 +41,16 @@ describe('the description of a container', () => {
     );
     assert.deepEqual(states.map(hasProcess), [true, true, false, false, false]);
     assert.deepEqual(states.map(isStopped), [false, false, false, false, true]);
+  });
+
+  it('gets the lowest free address of its network', () => {
+    const docker = (...Config: object[]) => JSON.stringify([{ IPAM: { Config } }]);
+    const usual = docker({ Subnet: 'fd00::/64' }, { Subnet: '172.18.0.0/16' });
+    assert.equal(firstFreeAddress(usual, ['172.18.0.2', '172.18.0.4']), '172.18.0.3');
+    assert.equal(firstFreeAddress(docker({ Subnet: '10.0.0.0/24', Gateway: '10.0.0.254' }), []), '10.0.0.1');
+    const podman = JSON.stringify([{ subnets: [{ subnet: '10.89.0.0/24', gateway: '10.89.0.1' }] }]);
+    assert.equal(firstFreeAddress(podman, []), '10.89.0.2');
+    assert.equal(firstFreeAddress(docker(), []), null);
   });
 
   it('shows which server the usual images run', () => {

@@ -59,6 +59,8 @@ export type ClusterHosts = Omit<OpenedHosts, 'close'> & FoundServers;
 export interface OpenOptions {
   /** Set by a command that changes nothing. It then gets the server on this host if no cluster is named. */
   readonly looks?: boolean;
+  /** The command reads the logs of the servers, which helps even if their settings cannot be read. */
+  readonly readsLogs?: boolean;
   /** Set by a command that shows the hosts that cannot be used. Otherwise there is a warning for each. */
   readonly showsHosts?: boolean;
   /** If no cluster is named, the member that is installed on this machine is opened as a host, even if it is stopped. */
@@ -120,10 +122,12 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
 
 async function findOnHosts(
   opened: OpenedHosts,
-  { looks, showsHosts, env = process.env }: OpenOptions,
+  { looks, readsLogs, showsHosts, env = process.env }: OpenOptions,
 ): Promise<ClusterHosts> {
   const { findServers } = await import('../../engine/sites/servers/usable-servers.ts');
-  const found = await findServers(opened.hosts, opened.hints, looks === true && !env['RAFT_INSPECTOR_SSH_TIMEOUT']);
+  const mayLack = readsLogs === true ? 'settings' : 'data';
+  const hints: OpenedHosts['hints'] = looks === true ? { ...opened.hints, mayLack } : opened.hints;
+  const found = await findServers(opened.hosts, hints, looks === true && !env['RAFT_INSPECTOR_SSH_TIMEOUT']);
   if (showsHosts !== true) for (const { error } of found.unusable) showWarning(error.message);
   for (const { notice } of found.servers) if (notice !== undefined) showWarning(notice);
   return { ...opened, ...found };

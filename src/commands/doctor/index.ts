@@ -155,7 +155,12 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       const answer = doctorAnswer(done, left.diagnosis === null ? [] : left.next, verbose);
       return { kind: cluster.kind, list: after.list, answer };
     };
-    return withCluster(flags, work, { looks: flags.execute !== true, showsHosts: true, examinesThisHost: true });
+    return withCluster(flags, work, {
+      looks: flags.execute !== true,
+      readsLogs: true,
+      showsHosts: true,
+      examinesThisHost: true,
+    });
   }
 
   /** @param offersSteps False once they have been taken, so that the same command is not suggested again. */

@@ -1,4 +1,5 @@
 import type { ClusterInstaller } from './cluster-installer.ts';
+import type { ServerImage } from './server-image.ts';
 
 /** The settings of a server, by the names of its flags without the dashes: `data-dir`, `listen-client-urls`. */
 export type Settings = Map<string, string>;
@@ -71,8 +72,12 @@ export interface Installation {
   readonly usualSettings: readonly string[];
   /** The programs that run it as a part of something else, and keep control of it. */
   readonly installers?: readonly ClusterInstaller[];
-  /** What the entry points of the official images add to the command of a server, for it and for each fork. */
+  /** What the scripts of the common images add to the command of a server, for it and for each fork. */
   readonly images?: readonly ServerImage[];
+  /** Set if a flag makes it keep everything in memory. With `usesRaft`, it still answers as a cluster of one. */
+  readonly devMode?: { readonly flag: string; readonly usesRaft: boolean };
+  /** What is tried for its address if its settings cannot be read, and it has no default. */
+  readonly usualListener?: Readonly<Record<string, string>>;
   /** Why a container with these settings must not be stopped and started, because its own scripts would destroy data. */
   readonly findContainerHazard?: (
     settings: ReadonlyMap<string, string>,
@@ -125,30 +130,6 @@ export interface SettingsTrial {
   /** What it prints once it has accepted them, and if it rejects them. Any other end says nothing about the settings. */
   readonly accepted: readonly string[];
   readonly rejected: readonly string[];
-}
-
-export interface ServerImage {
-  /** The programs that name such an image. */
-  readonly programs: readonly string[];
-  /** The variable whose text the entry point stores as a file in the directory of the configuration. */
-  readonly configVariable: string;
-  describeStart(entry: EntryPoint): ImageStart;
-}
-
-export interface EntryPoint {
-  readonly environment: ReadonlyMap<string, string>;
-  /** Null if the script cannot be read. */
-  readScript(): string | null;
-}
-
-export interface ImageStart {
-  /** A value is null if it is not known whether the image honours `variable`. */
-  readonly flags: readonly { readonly name: string; readonly value: string | null; readonly variable?: string }[];
-  readonly configDirectory: string;
-  /** What else may set the server's addresses, and could not be worked out. */
-  readonly unread: readonly string[];
-  /** The `user[:group]` that runs the server if the container starts as root. Null if that is root. */
-  readonly user: string | null;
 }
 
 /** The command that runs before each stop of a container. */

@@ -2,8 +2,14 @@ import net from 'node:net';
 import { shellScript } from '../system/shell-script.ts';
 import type { Host } from './host.ts';
 
+/** The IPv4 addresses that the server of a host has after its next start, if all these hosts are stopped and it starts first. */
+export async function readNextAddresses(host: Host, stopped: readonly Host[]): Promise<string[]> {
+  const predicted = (await host.container?.predictAddresses?.(stopped)) ?? [];
+  return predicted.length > 0 ? predicted : readHostAddresses(host);
+}
+
 /** The IPv4 addresses of a host without loopback and link-local ones. Empty if its kernel does not list them. */
-export async function readHostAddresses(host: Host): Promise<string[]> {
+async function readHostAddresses(host: Host): Promise<string[]> {
   return (await readNetwork(host, [])).own.filter((address) => net.isIPv4(address));
 }
 

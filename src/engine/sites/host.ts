@@ -48,6 +48,8 @@ export interface Container {
   /** False only if the server is known to be stopped, and nothing is going to start it. */
   mayRun(): Promise<boolean>;
   hostname(): Promise<string>;
+  /** See `readNextAddresses`. Absent if a stop and a start keep its addresses. */
+  predictAddresses?(stopped: readonly Host[]): Promise<string[]>;
   /** See `readNetwork`. */
   readNetwork(names: readonly string[]): Promise<{ own: string[]; resolved: Record<string, string[]> }>;
   /**

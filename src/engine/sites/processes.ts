@@ -36,7 +36,10 @@ const NAME_LENGTH = 15;
  * Lists the processes whose programs begin with one of these names, and the scripts of Node.js. The caller decides by
  * the command line which of them it means. Processes that have ended and only wait for their parent are left out.
  */
-export async function listProcesses(host: Host, programs: readonly string[]): Promise<HostProcess[]> {
+export async function listProcesses(
+  host: Pick<Host, 'name' | 'run'>,
+  programs: readonly string[],
+): Promise<HostProcess[]> {
   const names = programs.map((name) => name.slice(0, NAME_LENGTH));
   const script = shellScript('sites/shell/list-processes.sh');
   const output = await runTask(host, 'list the processes', script, names, { maxBytes: 32 * 1024 ** 2 });

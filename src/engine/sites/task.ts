@@ -8,7 +8,7 @@ import type { Host, HostRunOptions } from './host.ts';
  * @throws {PartialError}
  */
 export async function runTask(
-  host: Host,
+  host: Pick<Host, 'name' | 'run'>,
   task: string,
   script: string,
   args: readonly string[] = [],

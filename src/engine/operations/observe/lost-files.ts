@@ -12,6 +12,7 @@ import { shellScript } from '../../system/shell-script.ts';
 import { sleep } from '../../system/wait.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { SERVER_KINDS } from '../../sites/servers/find/kinds.ts';
+import { knownDataDir } from '../../sites/servers/find/only-asked.ts';
 
 /** A server that replaces its own database opens the new file well within this time. */
 const REPLACE_MS = 1000;
@@ -32,6 +33,7 @@ export async function readLostFiles(server: HostServer): Promise<Fact<readonly L
 export async function locateLostFiles(server: HostServer): Promise<Fact<FoundLostFiles>> {
   const installation = SERVER_KINDS.find(({ profile }) => profile.kind === server.product.name)?.installation;
   if (installation === undefined) return unknown('it is not known which files it keeps open');
+  if (knownDataDir(server) === null) return unknown('its data directory is not known');
   const places = listHeldFiles(installation, server.movedFrom ?? server.data.dataDir, server.data.walDir);
   const viewpoints = await resultOrError(listViewpoints(server));
   if (viewpoints instanceof InspectorError) return unknown(viewpoints.message);

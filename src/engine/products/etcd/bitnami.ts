@@ -1,9 +1,12 @@
-// What the tool knows about Bitnami's chart.
+// What the tool knows about Bitnami's image and chart.
 import path from 'node:path';
 import type { ContainerHazard, StopHook } from '../../model/host-rules.ts';
+import { bitnamiStarter, NOTHING_ADDED, type ServerImage, valueInScript } from '../../model/server-image.ts';
 
 const HOOK = /[\w./-]*\/bitnami\/scripts\/etcd\/prestop\.sh(?![\w.-])/;
 const DATA_DIRECTORY = '/bitnami/etcd/data';
+const VARIABLES_SCRIPT = '/opt/bitnami/scripts/etcd-env.sh';
+const CONFIGURATION = '/opt/bitnami/etcd/conf/etcd.yaml';
 /** A single command with its output in the record beside the data directory. A `$(…)` around it would run first. */
 const TO_RECORD = /^[\w\s./=-]*member +remove[^|;&#]*> *"\$\(dirname "\$ETCD_DATA_DIR"\)\/member_removal\.log"\s*$/;
 /** The lines that a script can have and still do nothing: comments, options of the shell, and Bitnami's libraries. */
@@ -11,6 +14,30 @@ const IDLE_LINE =
   /^\s*(?:set [-+][\w -]+|(?:\.|source) \/opt\/bitnami\/scripts\/[\w-]+\.sh|(?:exit|return)(?: 0)?|true|:)?\s*(?:#.*)?$/;
 
 const isYes = (value: string | undefined): boolean => /^(?:yes|true|1)$/i.test(value ?? '');
+
+export const BITNAMI_IMAGE: ServerImage = {
+  programs: ['etcd'],
+  starter: bitnamiStarter('etcd'),
+  describeStart(entry) {
+    const { environment } = entry;
+    const given = (name: string, usual: string): string => environment.get(name) || usual;
+    const variables = {
+      ETCD_DATA_DIR:
+        valueInScript(entry, 'ETCD_DATA_DIR', DATA_DIRECTORY, VARIABLES_SCRIPT) ??
+        given('ETCD_DATA_DIR', DATA_DIRECTORY),
+      ETCD_LISTEN_CLIENT_URLS: given('ETCD_LISTEN_CLIENT_URLS', 'http://0.0.0.0:2379'),
+      ETCD_ADVERTISE_CLIENT_URLS: given('ETCD_ADVERTISE_CLIENT_URLS', 'http://127.0.0.1:2379'),
+    };
+    const start = { ...NOTHING_ADDED, variables, user: 'etcd' };
+    // The chart names its configuration with a variable.
+    if (!entry.buildsCommand || environment.has('ETCD_ON_K8S')) return start;
+    if (entry.readFile(CONFIGURATION) !== null)
+      return { ...start, flags: [{ name: 'config-file', value: CONFIGURATION }] };
+    // The first start writes these into that file, and etcd then ignores all other variables.
+    const writesFile = [...environment.keys()].some((name) => name.startsWith('ETCD_CFG_'));
+    return writesFile ? { ...start, variables: { ...variables, ETCD_DATA_DIR: null } } : start;
+  },
+};
 
 /** Two features of the chart end with its entry point deleting the data directory, and what was set aside in it. */
 export async function findBitnamiHazard(

@@ -8,7 +8,7 @@ import {
   typedValue,
   NO_DIRECTORY,
 } from '../../model/host-rules.ts';
-import { findBitnamiHazard, findBitnamiOnDelete } from './bitnami.ts';
+import { BITNAMI_IMAGE, findBitnamiHazard, findBitnamiOnDelete } from './bitnami.ts';
 import { INSTALLERS } from './installers/index.ts';
 
 const QUOTA = 'quota-backend-bytes';
@@ -73,6 +73,7 @@ const server: ServerProfile = {
       '/etc/etcd/etcd.yaml',
       '/etc/etcd/conf.yml',
     ],
+    images: [BITNAMI_IMAGE],
     findContainerHazard: findBitnamiHazard,
     findOnDeleteValue: findBitnamiOnDelete,
     recognises: (settings) => firstSetting(settings, ...OWN_SETTINGS, 'advertise-client-urls') !== null,

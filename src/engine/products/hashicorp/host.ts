@@ -14,7 +14,7 @@ import {
 } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { addAgentTokenSetting } from './agent-token.ts';
-import { CONSUL_IMAGE, VAULT_IMAGES } from './images.ts';
+import { CONSUL_IMAGES, VAULT_IMAGES } from './images.ts';
 import { SEAL_PLUGINS, SEALS } from './conditions.ts';
 import { addListenerSettings, records } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
@@ -51,7 +51,8 @@ const consul: ServerProfile = {
   installation: {
     manifests: [],
     usualSettings: ['/etc/consul.d', '/etc/consul', '/opt/consul/config'],
-    images: [CONSUL_IMAGE],
+    images: CONSUL_IMAGES,
+    devMode: { flag: 'dev', usesRaft: true },
     recognises: (settings) => settings.get('server') === 'true',
     isMember: (settings) => settings.get('server') === 'true',
     // The agent's own services, checks and tokens stay where they are.
@@ -138,6 +139,8 @@ const vault: ServerProfile = {
     manifests: [],
     usualSettings: ['/etc/vault.d', '/etc/vault', '/opt/vault/config', '/etc/openbao'],
     images: VAULT_IMAGES,
+    devMode: { flag: 'dev', usesRaft: false },
+    usualListener: { 'listener.address': '127.0.0.1:8200' },
     recognises: usesRaft,
     isMember: usesRaft,
     memberFiles: () => ['vault.db', 'raft', 'node-id'],
@@ -223,7 +226,9 @@ function completeSettings(settings: Settings, place: string): void {
   if (raft === undefined && settings.has('storage'))
     throw new NoRaftStorageError(
       `${place} keeps the data in storage "${settings.get('storage')}", which is not Raft storage`,
-      'Look at the store that it names; for Consul, name the data directory of Consul',
+      settings.get('storage') === 'consul'
+        ? 'Its data is in Consul, so name the servers or the data directory of Consul'
+        : 'This server has no Raft data to examine, back up or recover. Use the tools of that storage',
     );
   // Nomad's server block has its own data_dir if the server's data is not below the agent's.
   const sources =

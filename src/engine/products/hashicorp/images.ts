@@ -1,56 +1,118 @@
-// What the entry points of the official images do before they start the server.
-import type { EntryPoint, ServerImage } from '../../model/host-rules.ts';
+// What the scripts of the official images, and of Bitnami's Consul, do before they start the server.
+import {
+  bitnamiStarter,
+  type EntryPoint,
+  NOTHING_ADDED,
+  type ServerImage,
+  valueInScript,
+} from '../../model/server-image.ts';
 
-/** Older scripts overwrite a variable that newer ones keep. Null if the script cannot be read, or is another one. */
-function honours({ readScript }: EntryPoint, name: string): boolean | null {
-  const script = readScript() ?? '';
-  if (!script.includes(name)) return null;
-  return new RegExp(`-z "?\\$\\{?${name}\\b|\\$\\{${name}:?[-=]`).test(script) || !script.includes(`${name}=`);
+/** Only the running server knows the address of an interface, as with a template. */
+function addressOfInterface({ environment }: EntryPoint, variable: string): string | null {
+  const device = environment.get(variable) ?? '';
+  return device === '' ? null : `{{ GetInterfaceIP "${device}" }}`;
 }
 
-/** The value that the entry point uses, or null if that is not known. */
-function valueOf(entry: EntryPoint, name: string, usual: string): string | null {
-  const given = entry.environment.get(name) || usual;
-  if (given === usual) return usual;
-  const isHonoured = honours(entry, name);
-  return isHonoured === null ? null : isHonoured ? given : usual;
+function localFile({ environment }: EntryPoint, variable: string, directory: string): Record<string, string> {
+  const text = environment.get(variable) ?? '';
+  return text === '' ? {} : { [`${directory}/local.json`]: text };
 }
 
-export const CONSUL_IMAGE: ServerImage = {
+const flagIfSet = (name: string, value: string | null) => (value === null ? [] : [{ name, value }]);
+
+const OFFICIAL_CONSUL: ServerImage = {
   programs: ['consul'],
-  configVariable: 'CONSUL_LOCAL_CONFIG',
   describeStart(entry) {
     const { environment } = entry;
-    const dataDir = valueOf(entry, 'CONSUL_DATA_DIR', '/consul/data');
-    const configDirectory = valueOf(entry, 'CONSUL_CONFIG_DIR', '/consul/config');
-    const device = environment.get('CONSUL_CLIENT_INTERFACE') ?? '';
-    const clientFlag = valueOf(entry, 'CONSUL_CLIENT', '');
+    const configDirectory = valueInScript(entry, 'CONSUL_CONFIG_DIR', '/consul/config');
+    const [uid, gid] = [valueInScript(entry, 'CONSUL_UID', ''), valueInScript(entry, 'CONSUL_GID', '')];
+    const always = {
+      ...NOTHING_ADDED,
+      files: localFile(entry, 'CONSUL_LOCAL_CONFIG', configDirectory ?? '/consul/config'),
+      user: environment.has('CONSUL_DISABLE_PERM_MGMT') ? null : `${uid || 'consul'}:${gid ?? ''}`,
+    };
+    if (!entry.buildsCommand) return always;
+    const clientFlag = valueInScript(entry, 'CONSUL_CLIENT', '');
     const [, named] = /^--?client[= ](\S+)$/.exec(clientFlag ?? '') ?? [];
-    // Only the running server knows the address of an interface, as with a template.
-    const client = named ?? (device === '' ? null : `{{ GetInterfaceIP "${device}" }}`);
-    const [uid, gid] = [valueOf(entry, 'CONSUL_UID', ''), valueOf(entry, 'CONSUL_GID', '')];
+    const ofDevice = named === undefined ? addressOfInterface(entry, 'CONSUL_CLIENT_INTERFACE') : null;
     return {
+      ...always,
       flags: [
-        { name: 'data-dir', value: dataDir, variable: 'CONSUL_DATA_DIR' },
-        ...(client === null ? [] : [{ name: 'client', value: client }]),
+        {
+          name: 'data-dir',
+          value: valueInScript(entry, 'CONSUL_DATA_DIR', '/consul/data'),
+          variable: 'CONSUL_DATA_DIR',
+        },
+        ...flagIfSet('bind', addressOfInterface(entry, 'CONSUL_BIND_INTERFACE')),
+        ...flagIfSet('client', named ?? ofDevice),
       ],
       configDirectory: configDirectory ?? '/consul/config',
       unread: [
         ...(configDirectory === null ? ['CONSUL_CONFIG_DIR'] : []),
         ...(clientFlag === null ? ['CONSUL_CLIENT'] : []),
-        ...(named === undefined && device !== '' ? [`the address of ${device}`] : []),
+        ...(ofDevice === null ? [] : [`the address of ${environment.get('CONSUL_CLIENT_INTERFACE')}`]),
       ],
-      user: environment.has('CONSUL_DISABLE_PERM_MGMT') ? null : `${uid || 'consul'}:${gid ?? ''}`,
     };
   },
 };
 
-function vaultImage(programs: readonly string[], name: string, configVariable: string): ServerImage {
-  const describeStart = () => ({ flags: [], configDirectory: `/${name}/config`, unread: [], user: name });
-  return { programs, configVariable, describeStart };
+const BITNAMI_SETTINGS = '/opt/bitnami/consul/conf';
+
+const BITNAMI_CONSUL: ServerImage = {
+  programs: ['consul'],
+  starter: bitnamiStarter('consul', 'agent'),
+  describeStart(entry) {
+    if (!entry.buildsCommand) return NOTHING_ADDED;
+    const given = (name: string): string | null => entry.environment.get(`CONSUL_${name}`) || null;
+    const main = `${BITNAMI_SETTINGS}/consul.json`;
+    // The first start writes this file, unless one is mounted there.
+    const written = {
+      data_dir: '/bitnami/consul',
+      node_name: given('NODE_NAME') ?? undefined,
+      datacenter: given('DATACENTER') ?? 'dc1',
+      bootstrap_expect: given('BOOTSTRAP_EXPECT') ?? 1,
+      retry_join: [given('RETRY_JOIN_ADDRESS') ?? given('RETRY_JOIN') ?? '127.0.0.1'],
+      addresses: { http: given('CLIENT_LAN_ADDRESS') ?? '0.0.0.0' },
+      ports: {
+        http: given('HTTP_PORT_NUMBER') ?? 8500,
+        serf_lan: given('SERF_LAN_PORT_NUMBER') ?? 8301,
+        server: given('RPC_PORT_NUMBER') ?? 8300,
+      },
+    };
+    return {
+      ...NOTHING_ADDED,
+      flags: [
+        ...flagIfSet('server', (given('AGENT_MODE') ?? given('SERVER_MODE') ?? 'server') === 'server' ? '' : null),
+        ...flagIfSet('bind', given('BIND_ADDR') ?? addressOfInterface(entry, 'CONSUL_BIND_INTERFACE')),
+      ],
+      files: {
+        ...(entry.readFile(main) === null && { [main]: JSON.stringify(written) }),
+        ...localFile(entry, 'CONSUL_LOCAL_CONFIG', BITNAMI_SETTINGS),
+      },
+      configDirectory: BITNAMI_SETTINGS,
+      user: 'consul',
+    };
+  },
+};
+
+export const CONSUL_IMAGES = [OFFICIAL_CONSUL, BITNAMI_CONSUL];
+
+function vaultImage(programs: readonly string[], name: string, prefix: string): ServerImage {
+  const directory = `/${name}/config`;
+  return {
+    programs,
+    describeStart(entry) {
+      const address = addressOfInterface(entry, `${prefix}_CLUSTER_INTERFACE`);
+      const url = entry.environment.get(`${prefix}_CLUSTER_ADDR`) || 'https://0.0.0.0:8201';
+      return {
+        ...NOTHING_ADDED,
+        variables: address === null ? {} : { [`${prefix}_CLUSTER_ADDR`]: url.replace(/(?<=:\/\/).*(?=:)/, address) },
+        files: localFile(entry, `${prefix}_LOCAL_CONFIG`, directory),
+        configDirectory: entry.buildsCommand ? directory : null,
+        user: name,
+      };
+    },
+  };
 }
 
-export const VAULT_IMAGES = [
-  vaultImage(['vault'], 'vault', 'VAULT_LOCAL_CONFIG'),
-  vaultImage(['bao', 'openbao'], 'openbao', 'BAO_LOCAL_CONFIG'),
-];
+export const VAULT_IMAGES = [vaultImage(['vault'], 'vault', 'VAULT'), vaultImage(['bao', 'openbao'], 'openbao', 'BAO')];

@@ -28,6 +28,7 @@ import { type Engine, findEngineOf } from './engine.ts';
 import { drillNetworkOf, type Entrance, entranceOf, entranceTo } from './entrance.ts';
 import { Helper, insideNetworkOf, volumeFlags } from './helper.ts';
 import { addressesOf, findNeighbours, hasProcess, type Inspected, isStopped, publishedAt } from './inspected.ts';
+import { predictAddresses } from './next-address.ts';
 import { localAddresses, reachPublished, resolveHere, THIS_MACHINE } from './this-machine.ts';
 
 /** How the machine gets to an address that the container uses. */
@@ -107,15 +108,32 @@ export class ContainerHost implements Host, Container {
     if (!this.isLocal) return this.machine.run(script, args, options);
     try {
       if (this.shell === null) return await (await this.openHelper()).run(script, args, options);
-      const { program } = await this.engine();
-      const exec = (command: readonly string[]) =>
-        tether(spawn(program, ['exec', '--interactive', this.containerName, ...command], { detached: true }));
-      return await this.shell.run(exec, script, args, options);
+      return await this.runIn(this.shell, script, args, options);
     } catch (error) {
       // Whoever reads the output must not wait for ever.
       if (options.output?.writableEnded === false) options.output.destroy();
       throw error;
     }
+  }
+
+  /** Runs scripts in the server's own container, which has to run and to have a shell. */
+  inside(): Pick<Host, 'name' | 'run'> {
+    return {
+      name: this.name,
+      run: async (script, args = [], options = {}) => {
+        const words = ['exec', this.containerName, '/bin/sh', '-c', script, 'sh', ...args];
+        if (!this.isLocal) return (await this.engine()).call(words, options);
+        const shell = new ServerShell(this.name);
+        return this.runIn(shell, script, args, options).finally(() => shell.close());
+      },
+    };
+  }
+
+  private async runIn(shell: ServerShell, script: string, args: readonly string[], options: HostRunOptions) {
+    const { program } = await this.engine();
+    const exec = (command: readonly string[]) =>
+      tether(spawn(program, ['exec', '--interactive', this.containerName, ...command], { detached: true }));
+    return shell.run(exec, script, args, options);
   }
 
   async forward(address: string): Promise<string> {
@@ -196,6 +214,14 @@ export class ContainerHost implements Host, Container {
       own: [...addressesOf(own), ...outside.own],
       resolved: Object.fromEntries(names.map((name) => [name, resolve(name)])),
     };
+  }
+
+  async predictAddresses(stopped: readonly Host[]): Promise<string[]> {
+    // The others know a container on another machine by the address of that.
+    if (!this.isLocal) return [];
+    const near = stopped.filter((each) => each instanceof ContainerHost);
+    const ids = await Promise.all(near.map(async (each) => (await each.look()).Id));
+    return predictAddresses(await this.engine(), await this.look(), ids);
   }
 
   async readFile(file: string): Promise<ContainerFile> {

@@ -1,7 +1,6 @@
 import path from 'node:path';
 import { InspectorError, RefusedError, UnreadableError, UsageError } from '../../errors.ts';
 import { commandService, unknownService } from '../services/command-service.ts';
-import type { HostData } from '../data.ts';
 import { type Host, HostError } from '../host.ts';
 import { activeManifestPath, parkedManifestPath } from '../services/pod-manifest.ts';
 import { type FindProcesses, identifyOldest, killablePids, listProcesses } from '../processes.ts';
@@ -10,14 +9,12 @@ import { extendService, type Service } from '../services/service.ts';
 import { findStaticPodPids, staticPodService } from '../services/static-pod.ts';
 import { systemdService } from '../services/systemd-service.ts';
 import { withUnitNeighbours } from '../services/unit-neighbours.ts';
-import type { ClusterKind } from '../../live/cluster.ts';
 import { CLEAR_FORECAST, mergeForecasts } from '../../model/forecast.ts';
-import { type ServerFacts, serverFacts } from '../settings/read-settings.ts';
+import { serverFacts } from '../settings/read-settings.ts';
 import { HostFiles } from '../settings/host-files.ts';
-import { commandProgram, type Launch } from '../settings/launch.ts';
+import { commandProgram } from '../settings/launch.ts';
 import { productNamed } from '../../products/index.ts';
 import { nameAfterFork } from '../../products/forks.ts';
-import type { Product } from '../../products/product.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { resultOrError } from '../../live/failures.ts';
 import {
@@ -33,66 +30,16 @@ import {
   type Survey,
   usesFile,
 } from './find/candidates.ts';
-import {
-  findInstalled,
-  type Installed,
-  installerPaths,
-  ownedError,
-  ownedService,
-  type Owner,
-  ownerOf,
-} from './find/installers.ts';
+import { findInstalled, type Installed, installerPaths, ownedError, ownedService, ownerOf } from './find/installers.ts';
 import { takeInventory } from './find/inventory.ts';
 import { isProgramOf, programNames, SERVER_KINDS } from './find/kinds.ts';
-import { type NextStart, observe } from './find/observe.ts';
+import { observe } from './find/observe.ts';
 import { ownProcesses } from './find/own-processes.ts';
-import { type SettingsSource, writeNote } from './find/source.ts';
+import { writeNote } from './find/source.ts';
+import { BrokenServerError, serverWithoutData } from './find/unread-server.ts';
+import type { HostServer, ServerHints } from './host-server.ts';
 
-/** What the operator says about the servers. The rest is detected. */
-export interface ServerHints {
-  /** A unit, manifest, environment file or configuration on each host. */
-  readonly from?: string | undefined;
-  readonly serviceStop?: string | undefined;
-  readonly serviceStart?: string | undefined;
-  readonly kind?: ClusterKind | undefined;
-  /** Tells the operator that a server hung in its shutdown and was killed, or that a unit did not start with it. */
-  readonly onKill?: (notice: string) => void;
-}
-
-/** The server that is installed on a host, whether it runs or not. All paths are paths on the host. */
-export interface HostServer {
-  readonly host: Host;
-  /** If it runs a fork, this has the title of that. */
-  readonly product: Product;
-  /** The name of that fork. */
-  readonly fork?: string;
-  /** The file or directory in which its settings were found. */
-  readonly foundIn: string;
-  /** While the server runs, these and the `facts` are those of its process. */
-  readonly settings: ReadonlyMap<string, string>;
-  readonly nextStart?: NextStart;
-  /** Translates a path in the settings into a path on the host. @throws {UsageError} When that is not possible. */
-  readonly locate: (path: string) => string;
-  readonly facts: ServerFacts;
-  /** The words that start the program, without its subcommand and flags. Null if it runs in a container or is unknown. */
-  readonly program: readonly string[] | null;
-  /** The command line that starts it, if that is known. */
-  readonly launch?: Launch | undefined;
-  readonly data: HostData;
-  /** The data directory with which it was started, if its files have been moved from there to that of `data`. */
-  readonly movedFrom?: string;
-  /** Lists the processes that are certainly its own. Absent in a container. */
-  readonly findPids?: () => Promise<number[]>;
-  readonly service: Service;
-  /** Its systemd unit, if that is not started at boot. */
-  readonly disabledUnit?: string;
-  /** What an operator who only looks at the cluster should know about this server, as a sentence. */
-  readonly notice?: string;
-  /** What its settings can be read from again, if that is more than `foundIn`. */
-  readonly source?: SettingsSource;
-  /** Set if an installer manages it. It is then only read. */
-  readonly owner?: Owner;
-}
+export type { HostServer, ServerHints };
 
 /**
  * Finds the server on a host, and changes nothing.
@@ -107,6 +54,8 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
   const found = await resultOrError(survey.files.resolve(() => chooseSource(host, survey)));
   if (found instanceof HostError) throw found;
   if (installed !== null && isMeant(host, installed, found, survey)) return ownedServer(host, installed);
+  if (found instanceof BrokenServerError)
+    return serverWithoutData(host, found.server, onHost(host, found.server.error), hints);
   if (found instanceof InspectorError) throw onHost(host, found);
   const { chosen, all, running, doubts } = found;
   const { kind, source } = chosen;
@@ -286,7 +235,7 @@ function chooseServer(host: Host, { kinds, processes }: Survey, { found, broken 
   const failure = blocking
     .toSorted((a, b) => b.rank - a.rank)
     .find(({ rank }) => rank >= RANK.enabled || found.length === 0);
-  if (failure !== undefined && found.every(({ kind }) => kind === failure.kind)) throw failure.error;
+  if (failure !== undefined && found.every(({ kind }) => kind === failure.kind)) throw new BrokenServerError(failure);
   if (failure !== undefined)
     throw new ChoiceError(
       `${host.name} has several servers, and the settings of ${failure.kind.profile.kind} cannot be read: ${failure.error.message}`,

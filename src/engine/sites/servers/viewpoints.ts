@@ -1,9 +1,6 @@
 // The places from which the processes of a server can be seen, on each platform.
-import { spawn } from 'node:child_process';
 import { ContainerHost } from '../containers/container-host.ts';
 import type { Host } from '../host.ts';
-import { ServerShell } from '../server-shell.ts';
-import { tether } from '../tether.ts';
 import type { HostServer } from './find-server.ts';
 
 /** A place from which the processes of a server can be seen. */
@@ -23,21 +20,10 @@ export async function listViewpoints({ host, data, findPids }: HostServer): Prom
     const onMachine: Viewpoint = { run: (...call) => host.machine.run(...call), group };
     // Only then are the paths of its data those of the machine.
     if (!host.isLocal && data.host.container === host && !(data.host instanceof ContainerHost)) return [onMachine];
-    return [...(host.isLocal ? [insideContainer(host)] : []), { ...onMachine, isOutside: true }];
+    return [...(host.isLocal ? [host.inside()] : []), { ...onMachine, isOutside: true }];
   }
   const run: Host['run'] = (...call) => host.run(...call);
   if (findPids !== undefined) return [{ run, pids: await findPids() }];
   // A helper pod has the volumes of the server, and not its processes.
   return host.orchestrator === undefined || (await host.orchestrator.needsHelper()) ? [] : [{ run }];
-}
-
-function insideContainer(host: ContainerHost): Viewpoint {
-  return {
-    async run(script, args = [], options = {}) {
-      const [{ program }, shell] = [await host.engine(), new ServerShell(host.name)];
-      const exec = (command: readonly string[]) =>
-        tether(spawn(program, ['exec', '--interactive', host.containerName, ...command], { detached: true }));
-      return shell.run(exec, script, args, options).finally(() => shell.close());
-    },
-  };
 }

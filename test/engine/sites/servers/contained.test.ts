@@ -3,21 +3,24 @@ import type { Container, ContainerFile, Host } from '../../../../src/engine/site
 import type { Service } from '../../../../src/engine/sites/services/service.ts';
 import { addUnread, listUnread } from '../../../../src/engine/model/host-rules.ts';
 import { unresolved } from '../../../../src/engine/sites/settings/launch.ts';
+import type { HostProcess } from '../../../../src/engine/sites/processes.ts';
 import { productNamed } from '../../../../src/engine/products/index.ts';
 import { accessThroughHosts } from '../../../../src/engine/sites/servers/access.ts';
 import type { HostServer } from '../../../../src/engine/sites/servers/find-server.ts';
 import { forecastPodScripts } from '../../../../src/engine/sites/servers/find/pod-hazard.ts';
 import {
+  type ContainedParts,
   kindInContainer,
   readContainedServer,
   type StartedContainer,
 } from '../../../../src/engine/sites/servers/find/contained.ts';
 
-type Start = Pick<StartedContainer, 'image' | 'words'> & {
-  name?: string;
-  from?: string;
-  variables?: Record<string, string>;
-};
+type Start = Pick<StartedContainer, 'image' | 'words' | 'isComplete'> &
+  Pick<ContainedParts, 'mayLack' | 'process'> & {
+    name?: string;
+    from?: string;
+    variables?: Record<string, string>;
+  };
 
 const started = ({ name = 'server', variables = {}, ...rest }: Start): StartedContainer => ({
   ...rest,
@@ -44,6 +47,8 @@ function serverOf(start: Start, files: Record<string, string>): Promise<HostServ
     host,
     service: {} as Service,
     from: start.from,
+    mayLack: start.mayLack,
+    process: start.process,
     findData: async (dataDir, walDir) => ({ host, dataDir, walDir, owner: null }),
   });
 }
@@ -94,7 +99,7 @@ describe('the settings of a server in a container', () => {
     const start = { image: 'bitnami/etcd:3.5', words: [] };
     const secret = unresolved('$(SECRET)');
     const settings = await settingsOf({ ...start, variables: { ETCD_DATA_DIR: '/data', ETCD_ROOT_PASSWORD: secret } });
-    assert.deepEqual(settings, { 'data-dir': '/data' });
+    assert.deepEqual([settings['data-dir'], settings['root-password']], ['/data', undefined]);
     await assert.rejects(settingsOf({ ...start, variables: { ETCD_DATA_DIR: secret } }), /\$\(SECRET\) is not known/);
   });
 
@@ -216,6 +221,96 @@ describe('the settings of a server in a container', () => {
       );
     assert.equal(await valueFor({ ETCD_START_FROM_SNAPSHOT: 'no' }), 'updateStrategy.type=OnDelete');
     assert.equal(await valueFor({}), null);
+  });
+
+  it("have the defaults of Bitnami's etcd, whose older scripts ignore ETCD_DATA_DIR", async () => {
+    const scripts = '/opt/bitnami/scripts/etcd';
+    const start = { image: 'mirror.invalid/store', words: [`${scripts}/entrypoint.sh`, `${scripts}/run.sh`] };
+    const directoryWith = async (more: Partial<Start>, files = {}) =>
+      (await serverOf({ ...start, ...more }, files)).data.dataDir;
+    const variables = { ETCD_DATA_DIR: '/own' };
+    assert.equal(await directoryWith({}), '/bitnami/etcd/data');
+    assert.equal(await directoryWith({ image: 'docker.io/bitnamilegacy/etcd:3.6', words: [] }), '/bitnami/etcd/data');
+    assert.equal(
+      await directoryWith({ variables }, { [`${scripts}-env.sh`]: 'ETCD_DATA_DIR=${ETCD_DATA_DIR:-/x}' }),
+      '/own',
+    );
+    assert.equal(
+      await directoryWith({ variables }, { [`${scripts}-env.sh`]: 'ETCD_DATA_DIR=$V/data' }),
+      '/bitnami/etcd/data',
+    );
+    assert.equal(await directoryWith({}, { '/opt/bitnami/etcd/conf/etcd.yaml': 'data-dir: /file' }), '/file');
+    await assert.rejects(directoryWith({ variables: { ETCD_CFG_NAME: 'a' } }), /is not known/);
+  });
+
+  it("have the defaults of Bitnami's Consul before its first start", async () => {
+    const start = { image: 'bitnami/consul:1', words: [] };
+    const settings = await settingsOf({
+      ...start,
+      variables: { CONSUL_NODE_NAME: 'a', CONSUL_HTTP_PORT_NUMBER: '85' },
+    });
+    assert.deepEqual(
+      [settings['data-dir'], settings['node-name'], settings['ports.http']],
+      ['/bitnami/consul', 'a', '85'],
+    );
+    await assert.rejects(settingsOf({ ...start, variables: { CONSUL_AGENT_MODE: 'client' } }), /runs no Raft server/);
+  });
+
+  it('include the file that an entry point writes, even if the command names the program', async () => {
+    const words = ['docker-entrypoint.sh', 'vault', 'server', '-config=/vault/config/local.json'];
+    const variables = { VAULT_LOCAL_CONFIG: '{"storage": {"raft": {"path": "/d"}}}', VAULT_CLUSTER_INTERFACE: 'eth0' };
+    const settings = await settingsOf({ image: 'vault', words, variables });
+    assert.deepEqual(
+      [settings['data-dir'], settings['cluster-addr']],
+      ['/d', 'https://{{ GetInterfaceIP "eth0" }}:8201'],
+    );
+  });
+
+  it("have etcd's default directory only if no unread script can have named another", async () => {
+    const directoryOf = async (words: string[], files = {}, isComplete = true) => {
+      const server = await serverOf({ image: 'etcd', words, isComplete, mayLack: 'data' }, files);
+      return server.dataGap?.kind ?? server.data.dataDir;
+    };
+    assert.equal(await directoryOf(['etcd', '--name', 'a']), '/a.etcd');
+    assert.equal(await directoryOf(['sh', '-c', 'cd /v && exec etcd']), '/v/default.etcd');
+    assert.equal(await directoryOf(['/in.sh', 'etcd'], { '/in.sh': 'export ETCD_DATA_DIR=/v\nexec "$@"' }), '/v');
+    assert.equal(await directoryOf(['etcd'], {}, false), 'directory');
+    assert.equal(await directoryOf(['sh', '-c', '. /settings; exec etcd']), 'directory');
+    assert.equal(await directoryOf(['/in.sh', 'etcd']), 'directory');
+    assert.equal(await directoryOf(['/in.sh', 'etcd'], { '/in.sh': 'shift\nexec "$@"' }), 'directory');
+  });
+
+  it('are those of the process, and a data directory that only the process shows bars a stop', async () => {
+    const running = (environment: Record<string, string>): Start => ({
+      image: 'bitnami/etcd',
+      words: [],
+      process: {
+        words: ['etcd'],
+        environment: new Map(Object.entries(environment)),
+        workingDirectory: '/',
+      } as unknown as HostProcess,
+    });
+    const seen = async (environment: Record<string, string>) => {
+      const { data, facts, nextStart } = await serverOf(running(environment), {});
+      return [data.dataDir, facts.name, nextStart?.drift.obstacles.length];
+    };
+    assert.deepEqual(await seen({ ETCD_NAME: 'a', ETCD_DATA_DIR: '/bitnami/etcd/data' }), [
+      '/bitnami/etcd/data',
+      'a',
+      0,
+    ]);
+    assert.deepEqual(await seen({ ETCD_DATA_DIR: '/other' }), ['/other', null, 1]);
+    // The variables of another user's process are hidden.
+    assert.deepEqual(await seen({}), ['/bitnami/etcd/data', null, 0]);
+  });
+
+  it('may lack the data directory only for a command that looks, which then cannot stop or read the server', async () => {
+    const start = { image: 'etcd', words: [], variables: { ETCD_DATA_DIR: unresolved('$(SECRET)') } };
+    const { service, data } = await serverOf({ ...start, mayLack: 'data' }, {});
+    for (const call of [service.stop(), service.kill(), data.host.run(':')]) await assert.rejects(call, /is not known/);
+    const broken = { image: 'etcd', words: ['--config-file=/gone.yaml'] };
+    await assert.rejects(serverOf({ ...broken, mayLack: 'data' }, {}), /does not exist/);
+    assert.equal((await serverOf({ ...broken, mayLack: 'settings' }, {})).dataGap?.kind, 'settings');
   });
 
   it('are looked for only in containers that run a server', async () => {

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { InspectorError, NoRaftStorageError, UsageError } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import type { HostProcess } from '../../processes.ts';
 import { type ServerFacts, serverFacts, type TracedSettings } from '../../settings/read-settings.ts';
 import { listSettingsFiles } from '../../settings/documents.ts';
@@ -48,7 +49,13 @@ export interface Survey {
 export interface Candidates {
   readonly found: readonly Candidate[];
   /** The servers whose settings cannot be read. */
-  readonly broken: readonly (Pick<Candidate, 'kind' | 'rank' | 'unit'> & { readonly error: InspectorError })[];
+  readonly broken: readonly BrokenServer[];
+}
+
+export interface BrokenServer extends Pick<Candidate, 'kind' | 'source' | 'rank' | 'unit'> {
+  readonly error: InspectorError;
+  /** Set if only its data directory is not known. */
+  readonly read: TracedSettings | null;
 }
 
 type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user' | 'process'> & {
@@ -60,7 +67,7 @@ type Lead = Pick<Candidate, 'source' | 'rank' | 'unit' | 'user' | 'process'> & {
 /** Reads everything that may describe a server. Call it inside `files.resolve`. */
 export async function findCandidates(survey: Survey): Promise<Candidates> {
   const found: Candidate[] = [];
-  const broken: Candidates['broken'][number][] = [];
+  const broken: BrokenServer[] = [];
   for (const lead of [...serviceLeads(survey), ...processLeads(survey), ...usualLeads(survey)]) {
     try {
       const candidate = await follow(lead, survey);
@@ -74,8 +81,9 @@ export async function findCandidates(survey: Survey): Promise<Candidates> {
         lead.kinds.length === 1
           ? lead.kinds[0]
           : lead.kinds.find((each) => programNames(each).some((name) => lead.unit === `${name}.service`));
-      if (kind !== undefined && !(error instanceof NoRaftStorageError))
-        broken.push({ kind, rank: lead.rank, unit: lead.unit, error });
+      if (kind === undefined || error instanceof NoRaftStorageError) continue;
+      const read = await unlessFailed(readSource(lead.source, survey.files));
+      broken.push({ kind, source: lead.source, rank: lead.rank, unit: lead.unit, error, read });
     }
   }
   // A unit or a manifest says more than the process that it has started.

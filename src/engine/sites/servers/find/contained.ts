@@ -1,44 +1,35 @@
-// Reads the settings of a server from the way in which its container is started, on any platform.
-import path from 'node:path';
-import { InspectorError, UsageError } from '../../../errors.ts';
+// Reads the settings of a server in a container, on any platform: from its process, and from the way in which it starts.
+import { InspectorError, NoRaftStorageError, UsageError } from '../../../errors.ts';
 import type { HostData } from '../../data.ts';
 import { type Host, HostError } from '../../host.ts';
+import type { HostProcess } from '../../processes.ts';
 import type { Service } from '../../services/service.ts';
-import { addUnread, type ImageStart, listUnread, type Settings } from '../../../model/host-rules.ts';
+import { resultOrError } from '../../../live/failures.ts';
+import { CLEAR_FORECAST } from '../../../model/forecast.ts';
+import { addUnread, listUnread, type Settings } from '../../../model/host-rules.ts';
 import { showList } from '../../../model/measure-words.ts';
-import { CONFIG_FLAGS, fromLaunch, serverFacts } from '../../settings/read-settings.ts';
+import { CONFIG_FLAGS, fromLaunch, type ServerFacts, serverFacts } from '../../settings/read-settings.ts';
 import { HostFiles } from '../../settings/host-files.ts';
-import {
-  type Launch,
-  parseCommand,
-  refuseUnresolved,
-  resolved,
-  startsServer,
-  unresolved,
-} from '../../settings/launch.ts';
-import { expandShell, expandTemplate, findServerScript, findWorkingDirectory } from '../../settings/shell-command.ts';
-import { scanShell } from '../../settings/shell-words.ts';
+import { type Launch, resolved, startsServer } from '../../settings/launch.ts';
 import { nameAfterFork } from '../../../products/forks.ts';
 import { productNamed } from '../../../products/index.ts';
 import type { Product } from '../../../products/product.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
-import type { HostServer, ServerHints } from '../find-server.ts';
+import type { DataGap, HostServer, ServerHints } from '../host-server.ts';
 import { Draft } from '../../settings/change/draft.ts';
+import {
+  findScriptFile,
+  launchOf,
+  planStart,
+  type StartedContainer,
+  withProcess,
+  withScriptText,
+} from './container-start.ts';
 import { isProgramOf, SERVER_KINDS, type ServerKind } from './kinds.ts';
+import type { NextStart } from './observe.ts';
+import { settingsOfFlags, withoutDataDirectory } from './only-asked.ts';
 
-const ENTRY_POINT = 'docker-entrypoint.sh';
-
-/** How a container is started. A value that is not known is marked as `unresolved`. */
-export interface StartedContainer {
-  readonly name: string;
-  readonly image: string;
-  /** Its command and arguments. Those that come from the image may be missing. */
-  readonly words: readonly string[];
-  readonly environment: ReadonlyMap<string, string>;
-  readonly workingDirectory: string;
-  /** Set if its start script has run, so that the files which it has written are those of the server. */
-  readonly isStarted?: boolean;
-}
+export type { StartedContainer };
 
 /** Returns the kind of server that a container runs, or null if it runs none that the hints allow. */
 export function kindInContainer(container: StartedContainer, hints: ServerHints): ServerKind | null {
@@ -51,13 +42,25 @@ export function kindInContainer(container: StartedContainer, hints: ServerHints)
   );
 }
 
+/** The container with the text of its start script in its command. Null if no script shows the start of a server. */
+export async function readStartScript(container: StartedContainer, files: HostFiles): Promise<StartedContainer | null> {
+  const script = findScriptFile(container);
+  if (script === null) return null;
+  const text = await resultOrError(
+    files.resolve(() => unlessThrown(InspectorError, () => files.read(script.file), '')),
+  );
+  return text instanceof InspectorError ? null : withScriptText(container, text);
+}
+
 /** The parts of a server that its platform supplies. */
-export interface ContainedParts {
+export interface ContainedParts extends Pick<ServerHints, 'mayLack'> {
   /** Its `container` reads the files of the server. */
   readonly host: Host;
   readonly service: Service;
   /** A configuration inside the container, which the operator has named. It is read after the others. */
   readonly from?: string | undefined;
+  /** The process of the server, if it runs and a script may have changed its settings. */
+  readonly process?: HostProcess | undefined;
   /**
    * Says where scripts find the directories that the server has at these paths.
    * @param user The user to which the image's entry point changes, if the container starts as root.
@@ -65,123 +68,141 @@ export interface ContainedParts {
   findData(dataDir: string, walDir: string | null, user: string | null): Promise<Omit<HostData, 'only'>>;
 }
 
+interface Reading {
+  readonly launch: Launch;
+  readonly settings: Settings;
+  readonly user: string | null;
+  readonly facts: ServerFacts | DataGap;
+}
+
+type Whole = Reading & { readonly facts: ServerFacts };
+
+const isWhole = (read: Reading | InspectorError | null): read is Whole =>
+  read !== null && !(read instanceof InspectorError) && 'dataDir' in read.facts;
+
+/** Whether it shows where the Raft data is, or that there is none. */
+const isDecided = (read: Reading | InspectorError | null): boolean =>
+  read instanceof InspectorError
+    ? read instanceof NoRaftStorageError
+    : read !== null && ('dataDir' in read.facts || read.facts.kind === 'in-memory');
+
 /** @throws {UsageError} If the settings cannot be read, or are not those of a Raft member. */
 export async function readContainedServer(
   container: StartedContainer,
   kind: ServerKind,
   parts: ContainedParts,
 ): Promise<HostServer> {
-  const { host, service, from } = parts;
-  const { words, environment } = container;
-  const product = productNamed(kind.profile.kind);
-  const launch = launchOf(container);
+  const { host, service, process } = parts;
   const files = new HostFiles(host);
-  const { user, ...read } = await files
-    .resolve(async () => {
-      const draft = new Draft(files);
-      followScript(container, draft);
-      const start = describeImageStart(launch, container, kind, draft);
-      // The entry point adds nothing to a command that names the program itself.
-      const adds = start !== undefined && parseCommand(expandShell(words, environment)).program === null;
-      const flags = [
-        ...(adds ? imageFlags(start, draft, from !== undefined) : []),
-        ...launch.flags.filter((flag) => from === undefined || !namesMissingFile(flag, launch, draft)),
-        ...(from === undefined ? [] : [{ name: 'config-file', value: from }]),
-      ];
-      if (from !== undefined && draft.kind(launch.locate(from)) === null)
-        throw new UsageError(`${launch.file} has no ${from}`, '');
-      const found = await fromLaunch({ ...launch, flags }, 'manifest', draft);
-      const settings = withoutUnresolved(found.settings, product);
-      if (adds) addUnread(settings, start.unread);
-      if (!kind.installation.isMember(settings))
-        throw noMemberError(launch.file, settings, found.origin.configurations);
-      const user = words.some(isEntryPoint) ? (start?.user ?? null) : null;
-      return { settings, facts: serverFacts({ ...found, settings }, launch.file), user };
-    })
-    .catch((error: unknown) => {
-      if (!(error instanceof InspectorError) || error instanceof HostError) throw error;
-      const place =
-        host.orchestrator === undefined ? 'inside the container' : 'in the pod, or of a copy on this machine';
-      const hint = `If a script supplies the settings, give --from the path of their file ${place}`;
-      throw new UsageError(`on ${host.name}, ${error.message}`, hint, { cause: error });
-    });
-  const data = await parts.findData(read.facts.dataDir, read.facts.walDir, user);
-  return {
-    ...read,
+  const attempt = async (start: StartedContainer | null, running?: HostProcess) => {
+    const read = start && (await resultOrError(files.resolve(() => readStart(start, kind, files, parts, running))));
+    if (read instanceof HostError) throw read;
+    return read;
+  };
+  const plain = (await attempt(container)) as Reading | InspectorError;
+  const ofScript = isDecided(plain) ? null : await attempt(await readStartScript(container, files));
+  const planned = [ofScript].find(isDecided) ?? plain;
+  const actual = process === undefined ? null : await attempt(container, process);
+  const read = [actual, planned].find(isDecided) ?? actual ?? planned;
+  if (read instanceof InspectorError) throw explain(host, read);
+
+  const { launch, settings, facts, user } = read;
+  const server = {
     host,
-    ...nameAfterFork(product, [launch.start?.at(-1) ?? '', container.image]),
+    ...nameAfterFork(productNamed(kind.profile.kind), [launch.start.at(-1) ?? '', container.image]),
     foundIn: launch.file,
+    settings,
     locate: launch.locate,
     program: null,
     launch,
-    data: { ...data, only: kind.installation.memberFiles(read.settings) },
     service,
   };
-}
-
-function launchOf({ name, image, words, environment, workingDirectory }: StartedContainer): Launch {
-  const expanded = expandShell(words, environment);
-  // If the command does not name the program, the image runs it. A mirror may have given the image another name.
-  const commands = [expanded, [image, ...expanded], [name, ...expanded]].map((each) => parseCommand(each));
-  const command = commands.find(({ program }) => program !== null) ?? parseCommand(expanded);
-  const file = `the container ${name}`;
-  const start = findWorkingDirectory(words, environment, workingDirectory);
+  if (!('dataDir' in facts))
+    return withoutDataDirectory(server, { ...facts, error: explain(host, facts.error) }, parts);
+  const data = await parts.findData(facts.dataDir, facts.walDir, user);
   return {
-    ...command,
-    file,
-    environment: new Map([...environment, ...command.assigned]),
-    missing: [],
-    hasWorkingDirectory: false,
-    environmentFiles: [],
-    isContained: true,
-    locate(inside) {
-      refuseUnresolved(file, inside);
-      if (path.posix.isAbsolute(inside)) return path.posix.resolve(inside);
-      refuseUnresolved(file, start);
-      return path.posix.resolve(start, inside);
-    },
+    ...server,
+    facts,
+    data: { ...data, only: kind.installation.memberFiles(settings) },
+    ...(read !== planned && { nextStart: compareStarts({ ...read, facts }, planned) }),
   };
 }
 
-/** A file that a script writes exists only while its container runs. */
-function namesMissingFile({ name, value }: Launch['flags'][number], { locate }: Launch, draft: Draft): boolean {
-  return CONFIG_FLAGS.includes(name) && (resolved(value) === null || draft.kind(locate(value)) === null);
+/** A server that has no Raft data is not helped by another file. */
+function explain(host: Host, error: InspectorError): UsageError {
+  const place = host.orchestrator === undefined ? 'inside the container' : 'in the pod, or of a copy on this machine';
+  const hint = `If a script supplies the settings, give --from the path of their file ${place}`;
+  const message = `on ${host.name}, ${error.message}`;
+  return new UsageError(message, error instanceof NoRaftStorageError ? error.hint : hint, { cause: error });
 }
 
-function describeImageStart(
-  { program }: Launch,
-  { words, environment }: StartedContainer,
+/** Once the server is stopped, only the way in which it starts shows where its data is. */
+function compareStarts({ launch, settings, facts }: Whole, planned: Reading | InspectorError): NextStart {
+  // An address that a script looks up may be another one at the next start.
+  const lookedUp = isWhole(planned) ? [...planned.settings].filter(([, value]) => value.includes('{{')) : [];
+  const next = { settings: new Map([...settings, ...lookedUp]), fixed: [], drift: CLEAR_FORECAST };
+  if (isWhole(planned) && planned.facts.dataDir === facts.dataDir && planned.facts.walDir === facts.walDir) return next;
+  const obstacle = new UsageError(
+    `only the process in ${launch.file} shows that its data is in ${facts.dataDir}, so that would not be found after a stop`,
+    'Create the container again on the same volume, and name that directory in its command or its variables',
+  );
+  return { ...next, drift: { ...CLEAR_FORECAST, obstacles: [obstacle] } };
+}
+
+/** @throws {UsageError} If it is no Raft member. */
+async function readStart(
+  container: StartedContainer,
   kind: ServerKind,
-  draft: Draft,
-) {
-  const { images = [] } = kind.installation;
-  const image = images.find(({ programs }) => programs.includes(program?.name ?? '')) ?? images[0];
-  const file = words.find((word) => word.startsWith('/') && isEntryPoint(word)) ?? `/usr/local/bin/${ENTRY_POINT}`;
-  const readScript = (): string | null => unlessThrown(InspectorError, () => draft.read(file), null);
-  return image && { ...image.describeStart({ environment, readScript }), text: environment.get(image.configVariable) };
+  files: HostFiles,
+  { from }: ContainedParts,
+  process: HostProcess | undefined,
+): Promise<Reading> {
+  const planning = new Draft(files);
+  const { unread, user, ...planned } = planStart(container, kind, planning, from !== undefined);
+  // The files that the scripts write are there by the time that the server runs.
+  const draft = process === undefined ? planning : new Draft(files);
+  const launch = withOwnFile(process ? withProcess(planned.launch, process) : planned.launch, from, draft);
+  const found = await resultOrError(fromLaunch(launch, 'manifest', draft));
+  if (found instanceof NoRaftStorageError) throw found;
+  if (found instanceof InspectorError)
+    return { launch, user, settings: settingsOfFlags(launch, kind), facts: { kind: 'settings', error: found } };
+  const settings = withoutUnresolved(found.settings, productNamed(kind.profile.kind));
+  if (process === undefined) addUnread(settings, unread);
+  const inMemory = findDevMode(launch, kind, settings);
+  if (inMemory !== null) return { launch, user, settings, facts: inMemory };
+  if (!kind.installation.isMember(settings)) throw noMemberError(launch.file, settings, found.origin.configurations);
+  try {
+    return { launch, user, settings, facts: serverFacts({ ...found, settings }, launch.file) };
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    return { launch, user, settings, facts: { kind: 'directory', error } };
+  }
 }
 
-function isEntryPoint(word: string): boolean {
-  return path.posix.basename(word) === ENTRY_POINT;
+function withOwnFile(launch: Launch, from: string | undefined, draft: Draft): Launch {
+  if (from === undefined) return launch;
+  if (draft.kind(launch.locate(from)) === null) throw new UsageError(`${launch.file} has no ${from}`, '');
+  // A file that a script writes exists only while its container runs.
+  const isMissing = ({ name, value }: Launch['flags'][number]): boolean =>
+    CONFIG_FLAGS.includes(name) && (resolved(value) === null || draft.kind(launch.locate(value)) === null);
+  return {
+    ...launch,
+    flags: [...launch.flags.filter((flag) => !isMissing(flag)), { name: 'config-file', value: from }],
+  };
 }
 
-/**
- * The entry point of a product's image adds flags.
- * @param hasOwnFile Whether the operator has named a file, which then supplies the values that are not known.
- */
-function imageFlags(
-  start: ImageStart & { text: string | undefined },
-  draft: Draft,
-  hasOwnFile: boolean,
-): Launch['flags'] {
-  const { configDirectory, text = '' } = start;
-  const local = path.posix.join(configDirectory, 'local.json');
-  if (text !== '') draft.edit(local, () => text);
-  const place = draft.kind(configDirectory) === 'directory' ? configDirectory : text === '' ? null : local;
-  const flags = start.flags
-    .filter(({ value }) => value !== null || !hasOwnFile)
-    .map(({ name, value, variable }) => ({ name, value: value ?? unresolved(`$${variable} in its entry point`) }));
-  return [...flags, ...(place === null ? [] : [{ name: 'config', value: place }])];
+/** @throws {NoRaftStorageError} If the server does not even use Raft in that mode. */
+function findDevMode({ file, flags }: Launch, { installation }: ServerKind, settings: Settings): DataGap | null {
+  const { devMode } = installation;
+  if (devMode === undefined || !flags.some(({ name, value }) => name === devMode.flag && value !== 'false'))
+    return null;
+  const error = new NoRaftStorageError(
+    `${file} runs with -${devMode.flag}, so it keeps everything in memory and has no Raft data on disk`,
+    `A stop loses all that it holds. To keep data, run it without -${devMode.flag}, with Raft data on a volume`,
+  );
+  if (devMode.usesRaft) return { kind: 'in-memory', error };
+  if (installation.isMember(settings)) return null;
+  throw error;
 }
 
 /** Leaves out what depends on a Secret or on the output of a command, and records it if it says how to reach the server. */
@@ -201,31 +222,4 @@ function noMemberError(file: string, settings: Settings, configurations: readonl
   if (unread.length === 0 && configurations.length > 0) return new UsageError(`${file} runs no Raft server`, '');
   const reason = unread.length === 0 ? 'no configuration was found' : `${showList(unread)} could not be read`;
   return new UsageError(`it is not known whether ${file} runs a Raft server, because ${reason}`, '');
-}
-
-/**
- * Helm charts copy the configuration to a writable place, and put the pod's name and addresses into it with sed. This
- * repeats those two commands in a draft. It skips a replacement whose value is not known, and every other command.
- * A copy that a running container shows is taken as it is.
- */
-function followScript(
-  { words, environment, workingDirectory, isStarted = false }: StartedContainer,
-  draft: Draft,
-): void {
-  const written = new Set<string>();
-  const locate = (file: string): string => path.posix.resolve(workingDirectory, file);
-  for (const command of scanShell(findServerScript(words)?.text ?? '').commands) {
-    const [verb, ...rest] = command.map(({ template }) => expandTemplate(template, (name) => environment.get(name)));
-    const [first = '', second, ...more] = rest.filter((word) => !word.startsWith('-'));
-    if (second === undefined || more.length > 0 || resolved(`${first}${second}`) === null) continue;
-    if (verb === 'cp' && draft.kind(locate(first)) === 'file') {
-      const to =
-        draft.kind(locate(second)) === 'directory' ? path.posix.join(second, path.posix.basename(first)) : second;
-      if (isStarted && draft.kind(locate(to)) === 'file') written.add(locate(to));
-      else draft.edit(locate(to), () => draft.read(locate(first)));
-    }
-    const [, , word, value = ''] = /^s([|/#])(\w+)\1((?:(?!\1).)*)\1g$/.exec(first) ?? [];
-    if (verb === 'sed' && word !== undefined && !written.has(locate(second)))
-      draft.edit(locate(second), (text) => text.replaceAll(word, () => value));
-  }
 }

@@ -5,14 +5,18 @@ import { ContainerService } from '../../containers/container-service.ts';
 import { type Engine, findEngines } from '../../containers/engine.ts';
 import { type Inspected, isLasting, mountAt, pathOnMachine, placeOf, schedulerOf } from '../../containers/inspected.ts';
 import { type Host, HostError } from '../../host.ts';
-import { extendService } from '../../services/service.ts';
+import { HostFiles } from '../../settings/host-files.ts';
 import { transportOf } from '../../transports.ts';
 import { CLEAR_FORECAST } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
-import { parseAssignments } from '../../settings/launch.ts';
+import { unlessFailed } from '../../../live/failures.ts';
+import { type HostProcess, listProcesses } from '../../processes.ts';
+import { commandProgram, parseAssignments } from '../../settings/launch.ts';
 import { isBelow } from '../../../system/scope.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
-import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
+import { kindInContainer, readContainedServer, readStartScript, type StartedContainer } from './contained.ts';
+import { isProgramOf, programNames, SERVER_KINDS, type ServerKind } from './kinds.ts';
+import { onlyAsked } from './only-asked.ts';
 
 /** `Platform.findServer` for a machine. Containers are considered only if it has no other server. */
 export async function findServerOrContainer(
@@ -59,25 +63,30 @@ export async function findServerInContainer(host: Host, hints: ServerHints): Pro
   if (!(host instanceof ContainerHost)) throw new Error(`${host.target} is not a container`);
   const inspected = await host.look();
   const started = startOf(inspected);
-  const kind = kindInContainer(started, hints);
+  const processes = await listServersIn(host, inspected, started);
+  const kind = await findKind(host, started, processes, hints);
   if (kind === null)
     throw new NoServerError(
       `no server was found in the container ${inspected.Name} on ${host.machine.name}, whose image is ${started.image}`,
-      'Name the containers of the servers. If a script starts the server, the image or the container must have its name',
+      'Name the containers of the servers. If a script starts the server and the container is stopped, the script has to name the program',
     );
   const server = await readContainedServer(started, kind, {
     host,
     service: new ContainerService(host),
     from: hints.from,
+    mayLack: hints.mayLack,
+    process: chooseProcess(processes, kind),
     async findData(dataDir, walDir, user) {
       const owner = await findOwner(host, inspected.Config.User);
       return { host, dataDir, walDir, owner, firstOwner: owner ?? (await findOwner(host, user ?? '')) };
     },
   });
   host.listensOn = server.product.client.readListener(server.settings)?.host ?? null;
+  if (server.dataGap !== undefined) return server;
   const directories = [server.data.dataDir, server.data.walDir ?? []].flat();
   const obstacle = whyUnchangeable(inspected, directories) ?? (await whyNotOnMachine(host, inspected, directories));
-  if (obstacle !== null) return onlyAsked(server, obstacle);
+  if (obstacle !== null)
+    return onlyAsked(server, { kind: obstacle instanceof NoVolumeError ? 'no-volume' : 'barred', error: obstacle });
   const placed = host.isLocal ? server : withPathsOfMachine(server, host, inspected);
   const hazard = await kind.installation.findContainerHazard?.(server.settings);
   if (hazard == null) return placed;
@@ -89,6 +98,34 @@ export async function findServerInContainer(host: Host, hints: ServerHints): Pro
   return { ...placed, nextStart: { settings: server.settings, fixed: [], drift } };
 }
 
+/** The server processes of a running container. None if its command is the server itself, or it has no shell. */
+async function listServersIn(host: ContainerHost, inspected: Inspected, { words }: StartedContainer) {
+  // With the process ids of the machine or of another container, it would show their servers too.
+  const isAlone = ['', 'private'].includes(inspected.HostConfig.PidMode);
+  if (inspected.State.Status !== 'running' || !isAlone || commandProgram(words) !== null) return [];
+  const all = await unlessFailed(listProcesses(host.inside(), SERVER_KINDS.flatMap(programNames)));
+  return (all ?? []).filter((each) => commandProgram(each.words) !== null);
+}
+
+async function findKind(
+  host: ContainerHost,
+  started: StartedContainer,
+  processes: readonly HostProcess[],
+  hints: ServerHints,
+): Promise<ServerKind | null> {
+  const shown = [started, ...processes.map(({ words }) => ({ ...started, words }))];
+  const [kind] = shown.flatMap((each) => kindInContainer(each, hints) ?? []);
+  if (kind !== undefined) return kind;
+  const script = await readStartScript(started, new HostFiles(host));
+  return script && kindInContainer(script, hints);
+}
+
+/** Several servers in one container cannot be told apart. */
+function chooseProcess(processes: readonly HostProcess[], kind: ServerKind): HostProcess | undefined {
+  const own = processes.filter(({ words }) => isProgramOf(kind, commandProgram(words)));
+  return new Set(own.map(({ words }) => words.join('\0'))).size === 1 ? own[0] : undefined;
+}
+
 export function startOf({ Name, Path, Args, Config }: Inspected): StartedContainer {
   return {
     name: Name,
@@ -97,6 +134,7 @@ export function startOf({ Name, Path, Args, Config }: Inspected): StartedContain
     words: Args.length === 1 && Args[0] === Path ? [Path] : [Path, ...Args],
     environment: new Map([['HOSTNAME', Config.Hostname], ...parseAssignments(Config.Env)]),
     workingDirectory: Config.WorkingDir || '/',
+    isComplete: true,
   };
 }
 
@@ -109,6 +147,8 @@ async function findOwner(host: ContainerHost, named: string): Promise<string | n
   const [, , uid = user, gid = '0'] = accounts.find(([name, , id]) => name === user || id === user) ?? [];
   return /^\d+$/.test(uid) ? `${uid}:${/^\d+$/.test(group) ? group : gid}` : null;
 }
+
+class NoVolumeError extends UsageError {}
 
 const TAKE_A_SNAPSHOT = 'Do not remove the container. Take a snapshot from it, and restore that into containers';
 
@@ -129,7 +169,7 @@ export function whyUnchangeable(inspected: Inspected, directories: readonly stri
   for (const directory of directories) {
     const mount = mountAt(inspected, directory);
     if (mount === undefined || !isLasting(mount))
-      return new UsageError(
+      return new NoVolumeError(
         `${directory} in the container ${Name} is not on a writable volume or bind mount`,
         `${TAKE_A_SNAPSHOT} that have a volume there`,
       );
@@ -170,14 +210,4 @@ function withPathsOfMachine(server: HostServer, host: ContainerHost, inspected: 
   // Reports name the data as `host:path`, which other commands accept.
   const data = { ...server.data, ...places, host: { ...host.machine, container: host } };
   return { ...server, data, facts: { ...server.facts, ...places } };
-}
-
-/** Such a server can be asked, but is neither stopped nor read. */
-function onlyAsked(server: HostServer, obstacle: UsageError): HostServer {
-  const refuse = (): Promise<never> => Promise.reject(obstacle);
-  return {
-    ...server,
-    data: { ...server.data, host: Object.assign(Object.create(server.host) as Host, { run: refuse }) },
-    service: extendService(server.service, { stop: refuse, kill: refuse, forecast: refuse }),
-  };
 }

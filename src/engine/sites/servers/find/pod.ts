@@ -5,7 +5,6 @@ import type { Host } from '../../host.ts';
 import { type ContainerSpec, type Pod, statusOf } from '../../kubernetes/objects.ts';
 import { PodHost } from '../../kubernetes/pod-host.ts';
 import { isMarkedStopped } from '../../kubernetes/stop-mark.ts';
-import { extendService } from '../../services/service.ts';
 import { commandText } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { expandVariables } from '../../settings/containers.ts';
@@ -15,6 +14,8 @@ import { productNamed } from '../../../products/index.ts';
 import { readTextFile } from '../../../system/text-file.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
 import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
+import type { ServerKind } from './kinds.ts';
+import { onlyAsked } from './only-asked.ts';
 import { forecastPodScripts, withoutHook } from './pod-hazard.ts';
 import { findStartDirectory } from './start-directory.ts';
 
@@ -42,6 +43,7 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
       host,
       service,
       from,
+      mayLack: hints.mayLack,
       findData: async (dataDir, walDir) => ({ host, dataDir, walDir, owner }),
     });
   };
@@ -50,7 +52,15 @@ export async function findServerInPod(host: Host, hints: ServerHints): Promise<H
   // Another pod may have this address tomorrow. Servers that find each other anew are known by their names alone.
   const podIP = learnsNewAddresses ? ANY_ADDRESS : (pod.status?.podIP ?? ANY_ADDRESS);
   const server = { ...(await readIn(podIP, start.directory)), ...start.remarks };
-  if (host.session.options.avoidsHelpers === true) return server;
+  if (host.session.options.avoidsHelpers === true || server.dataGap !== undefined) return server;
+  return withHazards(server, { host, pod, spec, kind });
+}
+
+/** Adds what a stop and a start of its pod would do to the data of a server. */
+async function withHazards(
+  server: HostServer,
+  { host, pod, spec, kind }: { host: PodHost; pod: Pod; spec: ContainerSpec; kind: ServerKind },
+): Promise<HostServer> {
   const { dataDir, walDir } = server.data;
   for (const directory of [dataDir, walDir ?? dataDir])
     if (!(await host.isLasting(directory))) return withoutVolume(server, directory);
@@ -131,20 +141,11 @@ async function readStart(host: PodHost, pod: Pod, spec: ContainerSpec): Promise<
   };
 }
 
-/** Such a server can be asked, but a helper would see no data, and a stop might destroy it. */
+/** A helper would see no data, and a stop might destroy it. */
 function withoutVolume(server: HostServer, directory: string): HostServer {
-  const { host, service, data } = server;
-  const refuse = (): Promise<never> =>
-    Promise.reject(
-      new UsageError(
-        `${directory} in the pod ${host.name} is not on a claim, so its data ends with the pod`,
-        'Do not delete the pod. Take a snapshot from it, and restore that into a StatefulSet with volumeClaimTemplates',
-      ),
-    );
-  const unreadable = Object.assign(Object.create(host) as Host, { run: refuse });
-  return {
-    ...server,
-    data: { ...data, host: unreadable },
-    service: extendService(service, { stop: refuse, kill: refuse, forecast: refuse }),
-  };
+  const error = new UsageError(
+    `${directory} in the pod ${server.host.name} is not on a claim, so its data ends with the pod`,
+    'Do not delete the pod. Take a snapshot from it, and restore that into a StatefulSet with volumeClaimTemplates',
+  );
+  return onlyAsked(server, { kind: 'no-volume', error });
 }

@@ -6,7 +6,7 @@ import { CLEAR_FORECAST } from '../../../model/forecast.ts';
 import { findRelativePath } from '../../settings/read-settings.ts';
 import type { HostServer } from '../find-server.ts';
 
-type Read = Pick<HostServer, 'settings'> & { readonly data: { readonly dataDir: string } };
+type Read = Pick<HostServer, 'settings' | 'dataGap'> & { readonly data: { readonly dataDir: string } };
 
 export interface StartDirectory<Server> {
   readonly directory: string;
@@ -26,11 +26,14 @@ export async function findStartDirectory<Server extends Read>(
   const first = await resultOrError(read('/'));
   if (first instanceof HostError) throw first;
   const relative = first instanceof InspectorError ? null : findRelativePath(first.settings);
-  if (!(first instanceof InspectorError) && relative === null) return { directory: '/', server: first, remarks: {} };
+  // A file that was not found may have a relative path too.
+  if (!(first instanceof InspectorError) && relative === null && first.dataGap?.kind !== 'settings')
+    return { directory: '/', server: first, remarks: {} };
 
   const asked = (await pod.needsHelper()) ? null : await unlessFailed(pod.run('readlink /proc/1/cwd'));
   if (asked?.code !== 0) {
     if (first instanceof InspectorError) throw first;
+    if (relative === null) return { directory: '/', server: first, remarks: {} };
     const notice = `${pod.name} has the relative path ${relative} and no workingDir, so / is assumed`;
     return { directory: '/', server: first, remarks: { notice } };
   }

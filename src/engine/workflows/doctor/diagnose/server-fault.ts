@@ -5,6 +5,7 @@ import * as causes from '../../../model/causes.ts';
 import { formatCommand } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import type { Cause } from '../../../model/troubles.ts';
+import { END_CHECK } from '../host/end-check.ts';
 import { CAUSE_OF_STATE, failsToStart, type ServerFacts } from '../host/server-checks.ts';
 import { chooseFirst, type ExplainedSighting } from '../log/readings.ts';
 import { isAboutTls, REPEATS, type Sighting } from '../log/scan.ts';
@@ -37,6 +38,7 @@ const CAUSE_OF_CHECK: Readonly<Record<string, Cause>> = {
   membership: causes.MEMBER_REMOVED,
   identity: causes.WRONG_IDENTITY,
   'initial-cluster': causes.WRONG_JOIN_SETTINGS,
+  [END_CHECK]: causes.OUT_OF_MEMORY,
 };
 
 /** If the check of one of these passes, the cause has been removed since the server logged it. */
@@ -136,7 +138,9 @@ function withLog(fault: Fault | null, findings: HostFindings): Fault | null {
   const said =
     checks.find(({ name }) => name === 'start')?.detail ?? (logged && server?.isRunning ? quote(logged) : []);
   const leftovers = leftoversOf(findings).map(({ name, detail }) => `${name}: ${detail}`);
-  return { ...fault, evidence: [...new Set([fault.evidence, said, leftovers].flat())] };
+  // If nothing else explains the fault, the end of its process may.
+  const ended = checks.flatMap(({ name, detail }) => (name === END_CHECK && fault.isUnexplained ? detail : []));
+  return { ...fault, evidence: [...new Set([fault.evidence, ended, said, leftovers].flat())] };
 }
 
 function fromObstacle({ obstacle, checks }: HostFindings): Fault | null {
@@ -305,7 +309,7 @@ function fromState(findings: HostFindings, { isRunning, state }: ServerFacts, li
       evidence: [...brokenLinks, ...(state?.state === 'sealed' ? ['it is sealed'] : [])],
     };
   if (isBlank) return fromBlankData(findings, isRunning);
-  if (!isRunning) return { cause: causes.STOPPED, evidence: ['it has no process'] };
+  if (!isRunning) return fromStop(findings.checks);
   const evidence = [state?.problem ?? member?.problem ?? 'it does not answer'];
   if (state?.state === 'sealed') {
     const repair = adviseOnSeal(state);
@@ -322,6 +326,12 @@ function fromState(findings: HostFindings, { isRunning, state }: ServerFacts, li
   // Without a leader, this server may only be waiting for the others.
   if (list === null || state === null || state.state === 'denied') return null;
   return fromUnhealthyMember(member, state, evidence);
+}
+
+/** A server that was killed is only stopped, but may be killed again. */
+function fromStop(checks: readonly DoctorCheck[]): Fault {
+  const { detail = 'it has no process', fix } = checks.find(({ name }) => name === END_CHECK) ?? {};
+  return { cause: causes.STOPPED, evidence: [detail], repair: fix && `${causes.STOPPED.repair}. ${fix}` };
 }
 
 /** The cluster has a leader, and nothing shows why this running server does not follow it. */

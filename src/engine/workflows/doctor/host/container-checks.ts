@@ -1,9 +1,9 @@
-// The checks of `doctor host` that apply to a container.
+// The checks of `doctor host` that apply to a container, or to any other server of which only a part can be seen.
 import path from 'node:path';
 import { unlessFailed } from '../../../live/failures.ts';
-import { DATA_LOST } from '../../../model/causes.ts';
+import { BAD_SETTINGS, DATA_LOST } from '../../../model/causes.ts';
 import type { Command } from '../../../model/command.ts';
-import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
+import { causedBy, type DoctorCheck, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { forecastServer } from '../../../operations/rejoin/forecast.ts';
 import { ContainerHost } from '../../../sites/containers/container-host.ts';
 import { listOwners } from '../../../sites/examine/owners.ts';
@@ -18,7 +18,19 @@ import { failsToStart, judgeServer, type ServerFacts } from './server-checks.ts'
 export async function runContainerChecks(found: HostServer, facts: ContainerFacts): Promise<DoctorCheck[]> {
   const usual = await checkServerAndVolume(facts, found.data.dataDir);
   const ofEngine = await checkEngineContainer(found, facts.server);
-  return [...judgeLostFiles(facts.server), ...ofEngine, ...usual];
+  return [...judgeLostFiles(facts.server), ...ofEngine, ...judgeDataGap(found, facts.server), ...usual];
+}
+
+/** Says why the data was not examined, or is not safe. */
+function judgeDataGap({ dataGap, data }: HostServer, { isRunning }: ServerFacts): DoctorCheck[] {
+  if (dataGap === undefined || dataGap.kind === 'barred') return [];
+  const { message, hint } = dataGap.error;
+  if (dataGap.kind === 'in-memory') return [warning('volume', message, hint)];
+  if (dataGap.kind === 'no-volume')
+    return [warning('volume', `${data.dataDir} is on no volume, so its data ends with its container`, hint)];
+  const check = { ...unread(dataGap.kind === 'settings' ? 'settings' : 'data', message), fix: hint };
+  // A server that runs has been able to read what this tool cannot.
+  return [dataGap.kind === 'settings' && !isRunning ? causedBy(BAD_SETTINGS, check) : check];
 }
 
 async function checkServerAndVolume(

@@ -5,6 +5,7 @@ import { type DoctorCheck, overallState, unread } from '../../../model/doctor-ch
 import { type Host, HostError, type HostFault } from '../../../sites/host.ts';
 import { findServer } from '../../../sites/platforms.ts';
 import type { HostServer, ServerHints } from '../../../sites/servers/find-server.ts';
+import { knownDataDir } from '../../../sites/servers/find/only-asked.ts';
 import { commandOn } from '../../../sites/transports.ts';
 import { type CheckOptions, type HostReport, runChecks } from './checks.ts';
 import { runContainerChecks } from './container-checks.ts';
@@ -58,9 +59,11 @@ export async function examineHosts(
   hints: ServerHints,
   options: RemoteOptions,
 ): Promise<HostsReport> {
+  // A directory that the operator names is examined by itself if its server cannot be read.
+  const mayLack = options.dataDir === undefined && ({ mayLack: 'settings' } as const);
   const reports = await Promise.all(
     hosts.map(async (host) => {
-      const found = await resultOrError(findServer(host, hints));
+      const found = await resultOrError(findServer(host, { ...hints, ...mayLack }));
       return (await examineFound(host, found, options)).report;
     }),
   );
@@ -79,6 +82,8 @@ export async function examineFound(
     const isContained = !(found instanceof InspectorError) && !found.host.abilities.showsMachine;
     if (isContained && (options.dataDir === undefined || !host.abilities.showsMachine))
       return await examineContainer(found, options);
+    const lacksDirectory = !(found instanceof InspectorError) && knownDataDir(found) === null;
+    if (lacksDirectory) return await examineContainer(found, options);
     const subject = await findHostSubject(host, found, options.dataDir, options.reads);
     const facts = await gatherFacts(subject, options);
     const report = await runChecks(facts, options);
@@ -101,10 +106,10 @@ export function unusableHost({ name: host }: Host, error: InspectorError): Exami
 
 async function examineContainer(found: HostServer, options: RemoteOptions): Promise<ExaminedHost> {
   const { host, product, fork } = found;
-  const { dataDir } = found.data;
+  const dataDir = knownDataDir(found);
   const facts = await gatherContainerFacts(found, options.reads, options);
   const checks = await runContainerChecks(found, facts);
-  const place = facts.data === 'empty' ? null : `${host.target}:${dataDir}`;
+  const place = facts.data === 'empty' || dataDir === null ? null : `${host.target}:${dataDir}`;
   const report = { state: overallState(checks), dataDir, kind: product.name, pid: null, checks };
   return { report: { ...report, fork, host: host.name, place, fault: null }, facts };
 }

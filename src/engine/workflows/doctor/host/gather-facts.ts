@@ -14,6 +14,7 @@ import { preparePemFiles } from '../../../sites/examine/pem-files.ts';
 import { measureSyncs } from '../../../sites/examine/syncs.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { knownDataDir } from '../../../sites/servers/find/only-asked.ts';
 import { LOCAL_HOST } from '../../../sites/servers/local-server.ts';
 import { SERVER_PROFILES } from '../../../sites/settings/launch.ts';
 import { NOT_READ, readHostData } from './host-data.ts';
@@ -80,6 +81,8 @@ export async function gatherContainerFacts(
 ): Promise<ContainerFacts> {
   const { host, product, settings, locate, data: files } = found;
   const server = await observeServer(describeHostServer(found), product, await found.service.isRunning(), access);
+  if (found.dataGap !== undefined && knownDataDir(found) === null)
+    return { server, data: notKnown('data', found.dataGap.error.message), member: null, fileSystem: null };
   if (reads === 'nothing') return { server, data: NOT_READ, member: null, fileSystem: null };
   const read = await unlessFailed(reads?.() ?? readHostData(files, server.isRunning, true).then(({ data }) => data));
   const data = read ?? notKnown('data', 'no helper could read its volume');
@@ -120,7 +123,8 @@ async function observeServer(
     isRunning ? null : server.findBlock?.(),
   ]);
   const lastRun = await readLastRun(log, product, { isRunning, state });
-  return { ...unobserved, state, lastRun, block, lastCopy };
+  const end = (!isRunning || state?.state === 'closed' ? await server.readEnd?.() : null) ?? null;
+  return { ...unobserved, state, lastRun, end, block, lastCopy };
 }
 
 function describeOpenFiles(

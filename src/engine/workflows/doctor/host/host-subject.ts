@@ -10,6 +10,7 @@ import type { Host } from '../../../sites/host.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { kindNamed, SERVER_KINDS, type ServerKind } from '../../../sites/servers/find/kinds.ts';
 import { ownProcesses } from '../../../sites/servers/find/own-processes.ts';
+import { readServerEnd } from '../../../sites/servers/server-end.ts';
 import type { ServerSettings } from '../../../sites/settings/read-settings.ts';
 import { NOT_READ, readHostData } from './host-data.ts';
 import type { MemberData } from './member-checks.ts';
@@ -116,6 +117,7 @@ export function describeHostServer(server: HostServer): SubjectServer {
   return {
     contact: server,
     readLog: (lines) => server.service.readLog(lines),
+    readEnd: () => readServerEnd(server),
     readLastCopy: () => readLastCopy(server),
     findBlock: () => findBlock(server),
   };

@@ -6,12 +6,14 @@ import type { EndpointState } from '../../../live/endpoint-state.ts';
 import { adviseOnSeal } from '../../../live/seal-advice.ts';
 import { shellCommand } from '../../../model/command.ts';
 import { causedBy, type DoctorCheck, good, notKnown, warning, wrong } from '../../../model/doctor-check.ts';
+import { type ProcessEnd, wasKilled } from '../../../model/process-end.ts';
 import type { Cause } from '../../../model/troubles.ts';
 import type { Product } from '../../../products/product.ts';
 import type { MountTables } from '../../../sites/examine/kernel.ts';
 import { reasonInLog } from '../../../sites/services/server-log.ts';
 import { type LastRun, scanLastRun } from '../log/last-run.ts';
 import { chooseFirst } from '../log/readings.ts';
+import { judgeProcessEnd } from './end-check.ts';
 import type { RescueFacts } from './lost-files.ts';
 
 export const LOG_LINES = 400;
@@ -23,6 +25,8 @@ export interface ServerFacts extends Pick<RescueFacts, 'lastCopy'> {
   readonly state: EndpointState | null;
   /** Null if its log was not found. */
   readonly lastRun: LastRun | null;
+  /** How its last process has ended, unless it has a process that listens. */
+  readonly end?: ProcessEnd | null;
   /** Its process, if that is suspended. */
   readonly suspendedPid: number | null;
   /** Why its unit cannot be started. */
@@ -69,19 +73,26 @@ export function judgeServer(server: ServerFacts, rechecked: readonly Cause[] = [
     const [fix] = block.next;
     checks.push(wrong('unit', block.reason, fix !== undefined && 'line' in fix ? fix : causes.UNIT_BLOCKED.repair));
   }
-  if (lastRun !== null && failsToStart(server)) checks.push(judgeEnd(lastRun, rechecked));
+  checks.push(...judgeProcessEnd(server.end, failsToStart(server)));
+  if (lastRun !== null && failsToStart(server)) checks.push(judgeEnd(lastRun, rechecked, server.end));
   else if (server.isRunning) checks.push(judgeState(server.state));
   const lasting = lastRun?.sightings.find(({ message }) => message.weight === 'lasting');
   if (lasting) checks.push(causedBy(lasting.causes[0], warning('log', lasting.line, lasting.advice.repair)));
   return checks;
 }
 
-function judgeEnd({ sightings, errors, lines }: LastRun, rechecked: readonly Cause[]): DoctorCheck {
+function judgeEnd(
+  { sightings, errors, lines }: LastRun,
+  rechecked: readonly Cause[],
+  end?: ProcessEnd | null,
+): DoctorCheck {
   const ends = sightings.filter(({ message }) => message.weight === 'fatal');
   const known = chooseFirst(
     ends.filter(({ causes: [cause], hasReason }) => cause !== causes.START_FAILED || hasReason),
   );
-  const said = known?.line ?? errors.findLast(({ isFatal }) => isFatal)?.line ?? reasonInLog(lines.join('\n'));
+  const fatal = known?.line ?? errors.findLast(({ isFatal }) => isFatal)?.line;
+  // The last line of a server that was killed is not its reason.
+  const said = fatal ?? (wasKilled(end) ? (end.signal ?? 'a kill') : reasonInLog(lines.join('\n')));
   const judge = known !== undefined && rechecked.includes(known.causes[0]) ? warning : wrong;
   return judge('start', `it ended with: ${said}`, (known?.advice ?? causes.START_FAILED).repair);
 }

@@ -38,6 +38,7 @@ export interface SubjectServer {
   /** Null if its settings do not show how to ask it. */
   readonly contact: Parameters<ClusterAccess['ask']>[0] | null;
   readLog(lines: number): Promise<string | null>;
+  readEnd?(): Promise<ServerFacts['end']>;
   readLastCopy(): Promise<ServerFacts['lastCopy']>;
   /** Why its unit cannot be started. */
   findBlock?(): Promise<RefusedError | null>;

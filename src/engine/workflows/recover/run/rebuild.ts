@@ -3,7 +3,7 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Rebuild } from '../../../cluster/situation/facts.ts';
 import { CheckFailedError, DriftError, InspectorError, RefusedError } from '../../../errors.ts';
-import { readHostAddresses } from '../../../sites/addresses.ts';
+import { readNextAddresses } from '../../../sites/addresses.ts';
 import { installData } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import type { PartialCopy } from '../../../sites/data/partial-copy.ts';
@@ -305,14 +305,15 @@ export function checkMeanwhile(check: () => Promise<void>, freshMs = FRESH_MS): 
 /** Previews the restore of the snapshot for a host, or builds it in `into`. */
 export async function restoreFor(
   host: SurveyedHost,
-  { replay }: Course,
+  { replay, hosts }: Course,
   options: RunOptions,
   into: string,
   act: boolean,
 ): Promise<RestoreReport> {
   const { name, id, address } = host.identity;
   const { assignsIds, joinsByItself } = host.server.product.membership;
-  const hostAddresses = address === null ? { hostAddresses: await readHostAddresses(host.server.host) } : {};
+  const stopped = hosts.map((each) => each.host.server.host);
+  const hostAddresses = address === null ? { hostAddresses: await readNextAddresses(host.server.host, stopped) } : {};
   return restoreSnapshot({
     server: { host: host.name, settings: host.server.settings, ...hostAddresses },
     file: replay?.base.file ?? options.snapshot ?? '',
