@@ -169,7 +169,8 @@ function quoteOf(group: readonly [Sighting, ...Sighting[]]): Quote {
 function listMessages(sightings: readonly Sighting[]): LoggedMessage[] {
   return groupBy(sightings, ({ message }) => message).map((group) => {
     const [{ message, causes, isPast }] = group;
-    return { message: message.text, causes: causes.map(({ id }) => id), ...quoteOf(group), isPast };
+    const ids = new Set([...causes, ...group.flatMap(({ releasedCauses }) => releasedCauses)].map(({ id }) => id));
+    return { message: message.text, causes: [...ids], ...quoteOf(group), isPast };
   });
 }
 

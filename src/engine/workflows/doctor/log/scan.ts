@@ -1,9 +1,10 @@
 // Reads a log into its timeline: the conditions of each member, and the errors that nothing explains.
 import { showLogText, withoutFraming } from '../../../sites/services/server-log.ts';
-import type { KnownMessage } from '../../../model/troubles.ts';
+import type { Cause, KnownMessage } from '../../../model/troubles.ts';
 import { compareErrors, Digest, SEVERITY } from './digest.ts';
 import { rankConditions } from './rank.ts';
 import { compareMoments, type LogRecord, RecordReader } from './records.ts';
+import { findReleasedCauses } from './released-causes.ts';
 import { replay } from './timeline.ts';
 import { formatTime } from './times.ts';
 import type { Vocabulary } from './vocabulary.ts';
@@ -39,6 +40,8 @@ export interface Sighting extends Quote {
   readonly message: KnownMessage;
   /** Those of the message, without any that the rest of the log rules out. */
   readonly causes: KnownMessage['causes'];
+  /** Further causes that are only listed. */
+  readonly releasedCauses: readonly Cause[];
   /** The id or the address of the other member that the record is about. */
   readonly peer: string | null;
   /** Whether a later event has closed its condition, or it was not repeated as a lasting fault would repeat it. */
@@ -103,6 +106,7 @@ export class LogScan {
         ...quote(series.last, series.count, member.name, message.note === undefined ? 'whole' : 'first line'),
         message,
         causes,
+        releasedCauses: findReleasedCauses(series.last.text),
         peer: series.peer,
         isPast: !isOpen,
         isFatal: series.isFatal,

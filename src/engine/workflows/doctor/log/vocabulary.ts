@@ -84,7 +84,7 @@ export class Vocabulary {
     const events: LogEvent[] = [];
     const clues = found.filter(({ kind }) => kind === 'clue').map((entry) => entry.text);
     for (const entry of found)
-      if (entry.kind === 'ignored') return { ...NOTHING, clues };
+      if (entry.kind === 'ignored' && level !== 'fatal') return { ...NOTHING, clues };
       else if (entry.kind === 'event') {
         if (!events.includes(entry.event)) events.push(entry.event);
         if (entry.event === 'peer') aboutPeer = entry;

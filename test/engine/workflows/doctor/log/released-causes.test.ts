@@ -1,0 +1,53 @@
+// The reader of 0.3.0 (9ea5cd4c) gave these ids to these records, unless it knew their error too.
+import assert from 'node:assert/strict';
+import { productNamed } from '../../../../../src/engine/products/index.ts';
+import { explainLines } from '../../../../../src/engine/workflows/doctor/log/explain.ts';
+
+const TIME = '2026-03-01T12:00:00.000Z';
+const UNIT = [
+  'panic: @',
+  'a.service: Failed at step USER: @',
+  "a.service: Failed with result 'exit-code': @",
+  'a.service: Start request repeated too quickly: @',
+];
+const HEARTBEAT = `${TIME} [ERROR] raft: failed to heartbeat to: peer=192.0.2.1:8300 error="@"`;
+const AGENT = ['==> Error starting agent: @', `${TIME} [ERROR] agent: Error starting agent: error="@"`];
+
+/** `@` stands for the error. */
+const RECORDS = {
+  etcd: {
+    stopped: [`{"level":"warn","ts":"${TIME}","msg":"failed to reach the peer URL","error":"@"}`],
+    'start-failed': [...UNIT, `{"level":"fatal","ts":"${TIME}","msg":"discovery failed","error":"@"}`],
+  },
+  consul: {
+    stopped: [HEARTBEAT, `${TIME} [ERROR] agent: @: error="No known Consul servers"`],
+    'start-failed': [...UNIT, ...AGENT],
+  },
+  nomad: { stopped: [HEARTBEAT], 'start-failed': [...UNIT, ...AGENT] },
+  vault: { stopped: [HEARTBEAT], 'start-failed': [...UNIT, 'Error initializing seal: @'] },
+};
+
+describe('the cause ids of 0.3.0', () => {
+  for (const kind of ['etcd', 'consul', 'nomad', 'vault'] as const)
+    for (const [id, records] of Object.entries(RECORDS[kind]))
+      it(`keep ${id} among the causes of a record of ${kind}, whichever cause its error has`, async () => {
+        const { messages } = await productNamed(kind).health.loadLogRules!();
+        const ofEachCause = new Map(messages.map(({ causes: [cause], text }) => [cause, text]));
+        const texts = ['something new', ...ofEachCause.values()];
+        const errors = texts.map((text) => text.replaceAll('…', 'x').replaceAll(/["\\]/g, ''));
+        for (const line of records.flatMap((record) => errors.map((error) => record.replace('@', () => error)))) {
+          const [report] = await explainLines((onLine) => onLine(line), kind);
+          assert.ok(report.messages[0]?.causes.includes(id), line);
+        }
+      });
+
+  it('are kept for a crash that mentions something harmless', async () => {
+    const [{ messages }] = await explainLines((onLine) => onLine('panic: in client.alloc_runner'), 'nomad');
+    assert.deepEqual(messages[0]?.causes, ['unknown', 'start-failed']);
+  });
+
+  it('do not become the diagnosis in place of a more exact cause', async () => {
+    const [{ diagnosis, messages }] = await explainLines((onLine) => onLine('panic: something new'), 'etcd');
+    assert.deepEqual([diagnosis?.cause, messages[0]?.causes], ['unknown', ['unknown', 'start-failed']]);
+  });
+});
