@@ -45,6 +45,11 @@ describe('simulated outages', () => {
     );
   });
 
+  it('does not call it drift if the cluster becomes healthy just before a run begins', async () => {
+    for (const seed of [293, 408, 474])
+      assert.equal((await simulate(seed, { job: 'recovery', events: 3 })).violation, null);
+  });
+
   it(`keeps its promises for ${SEEDS} seeds in a StatefulSet`, () => keepPromises(SEEDS, { inPods: true }));
 
   it(`keeps its promises for ${SEEDS} seeds with events during recoveries and planned changes`, async () => {

@@ -33,7 +33,7 @@ export async function type(bed: Bed, line: string, followsUp = true): Promise<vo
   };
   await waitFor(line, unseal, 300_000, 100);
   const { code, stdout, stderr } = await running.ended;
-  // A supervisor can start the repaired server between the preview and its execution. The tool then asks for a new preview.
+  // A supervisor can start the repaired server between the preview and its execution, and it may not serve yet.
   if (code === 7 && stderr.includes('hosts-changed')) return type(bed, line.replace(/ --execute.*/, ''));
   assert.equal(code, 0, `${line}\n${stdout}${stderr}`);
   const next = /^Next: (.*(?:\n +\S.*)*)/m.exec(stderr)?.[1]?.split(/\n +/) ?? [];

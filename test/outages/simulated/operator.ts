@@ -79,6 +79,8 @@ export class Operator {
     const isSameState = printed.changes === changes && printed.failures === failures && running.size === 0;
     const ended = await this.type(words);
     const { exit, steps, problem, decided, isCalm } = ended;
+    const hasReachedGoal = steps === 0 && decided?.decision.situation === 'healthy';
+    demand(!hasReachedGoal || problem?.rule !== 'hosts-changed', 'repeatable', 'a healthy cluster counts as drift');
     if (!isSameState || !isCalm || steps > 0 || !REFUSALS.includes(exit)) return ended;
     const hasFailed = printed.exit !== EXIT.ok && printed.words.includes('--execute');
     // A preview has done its work if it asks a question or shows an obstacle.

@@ -63,7 +63,7 @@ export interface PreparedRun {
   readonly continuesRebuild: boolean;
   /**
    * Carries out the preview, and releases the locks. The result is `partial` if voters are still missing.
-   * @throws {DriftError} `hosts-changed`, if the preview no longer holds.
+   * @throws {DriftError} `hosts-changed`, if the preview no longer holds, and the cluster is not healthy.
    */
   execute(): Promise<RunReport>;
   /** The incident as far as it has got, for the answer after a failure. Null if nothing was begun. */
@@ -139,6 +139,8 @@ class Run {
           if (first.course.conflict !== null) throw first.course.conflict;
           if (!hasWork) return withPodStates(withoutChange(first), first.survey, pods);
           const final = isFinal ? first : await this.assessAgain(first, await this.lockReachable(first.survey.missing));
+          if (!this.hasWork(final.course))
+            return withPodStates(withoutChange(final), final.survey, await awaitReadyPods(final.survey, false));
           return await (this.leftDrill.clear === null ? this.execute(final) : this.executeAfterDrill(final));
         } finally {
           await this.release();
@@ -287,9 +289,13 @@ class Run {
     return true;
   }
 
-  /** Anything may have happened while the operator read the preview, including another operator's run. */
+  /**
+   * Anything may have happened while the operator read the preview, including another operator's run. A cluster that
+   * has become healthy has reached the goal, and a server that has come back by itself only saves a step.
+   */
   private async assessAgain(first: Assessment, missing: readonly HostError[]): Promise<Assessment> {
     const now = await this.assess(missing);
+    if (now.course.situation === 'healthy' && now.course.hosts.every(({ action }) => action === 'keep')) return now;
     const outline = ({ preview, course }: Assessment): string =>
       JSON.stringify([
         preview.situation,
@@ -298,9 +304,13 @@ class Run {
         preview.source === null ? preview.loss.verdict === 'certain' : preview.loss.verdict,
         course.replay?.report.to,
         course.salvage,
-        preview.hosts.map(({ action }) => action),
+        preview.hosts.length,
       ]);
-    if (outline(now) === outline(first)) return now;
+    const isAgreed = now.preview.hosts.every(({ action }, at) => {
+      const agreed = first.preview.hosts[at]?.action;
+      return action === agreed || (action === 'keep' && agreed === 'start');
+    });
+    if (isAgreed && outline(now) === outline(first)) return now;
     throw hostsChanged(now.course);
   }
 
