@@ -5,6 +5,7 @@ import type { DiskOn } from './disks/reader.ts';
 import { compareHistories, type HistoryComparison, type HousekeepingTest } from './history.ts';
 import type { OperatorFacts } from './pick/facts.ts';
 import { describeLossTime } from './pick/loss-time.ts';
+import { needsBoth } from './pick/loss.ts';
 import { compareDisks } from './pick/open-survey.ts';
 import type { PickOutcome } from './pick/pick-outcome.ts';
 import { examine } from './pick/pick.ts';
@@ -123,9 +124,13 @@ export class Rankings<Disk extends RankedDisk> {
 export function describeLoss({ disks, outcome, salvaged }: DiskPick<RankedDisk>): RunReport['loss'] {
   const { loss, source } = outcome.report;
   const { verdict, safeTo } = loss;
+  const later =
+    outcome.proof.isInEveryQuorum === true
+      ? `Two voters ${needsBoth(`${source}`)}`
+      : `Whether the lost members committed more without ${source} is unknown`;
   const statement =
     verdict === 'unknown' && loss.inDoubt === null && safeTo > 0 && outcome.report.quorum.voters !== 1
-      ? `Entries up to ${safeTo} are safe. Whether the lost members committed more without ${source} is unknown.`
+      ? `Entries up to ${safeTo} are safe. ${later}.`
       : loss.statement;
   const disk = disks.find(({ host }) => host.name === source);
   const reading = disk?.reading ?? null;

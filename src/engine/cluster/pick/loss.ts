@@ -277,10 +277,7 @@ function unboundedStatement(
   hasOnlyNoops: boolean,
 ): string {
   const { member, evidence } = question.source;
-  const others = question.unread.length > 0 ? showList(question.unread.map(({ name }) => name)) : 'other disks';
-  const after = isOnlyVoter(question)
-    ? `anything ${member.label} wrote after that is lost, unless a copy turns up`
-    : `it is unknown what ${others} committed after that`;
+  const after = describeLater(question);
   const lacksIndex = lacksCommitIndex(evidence);
   // "No entry is known to be committed" would read like a total loss, and only says what the store does not record.
   if (safeTo === 0 && doubt !== null && lacksIndex)
@@ -290,6 +287,21 @@ function unboundedStatement(
   const likely = lacksIndex ? 'most of it was certainly committed' : 'may have been acknowledged';
   const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
   return `${safe}${kept}; ${after}.`;
+}
+
+/** Completes "two voters …". The condition is the one that `--no-membership-change` attests. */
+export function needsBoth(label: string): string {
+  return `commit nothing without ${label}, so nothing is missing unless the members were changed without it`;
+}
+
+/** What may have been committed after the end of the source's log. */
+function describeLater(question: LossQuestion): string {
+  const { source, proof, unread } = question;
+  const { label } = source.member;
+  if (isOnlyVoter(question)) return `anything ${label} wrote after that is lost, unless a copy turns up`;
+  if (proof.isInEveryQuorum === true) return `two voters ${needsBoth(label)}`;
+  const others = unread.length > 0 ? showList(unread.map(({ name }) => name)) : 'other disks';
+  return `it is unknown what ${others} committed after that`;
 }
 
 /** Whether the member records no commit index, so that most of the entries "in doubt" were in fact committed. */

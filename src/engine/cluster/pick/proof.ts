@@ -21,6 +21,8 @@ export interface ProofReport {
   weakest: { index: LogIndex; voters: number; quorum: number; counted: number } | null;
   /** Whether an attestation would improve the result to `conditional`. */
   attestable: boolean;
+  /** Set if the source is intact, and every configuration has only it and at most one other voter. */
+  isInEveryQuorum?: true;
   /** The labels of the members that counted. */
   counted: string[];
   /** For `bounded`, the entries that the source may lack. */
@@ -148,7 +150,13 @@ export function prove(
     only.size % 2 === 0 &&
     only.intact === only.size / 2 &&
     (sets[0] as VoterSet).index <= floor.index;
-  return { ...base, attestable, proof: attestable && attested.noMembershipChange ? 'conditional' : 'best-effort' };
+  const proof = attestable && attested.noMembershipChange ? 'conditional' : 'best-effort';
+  const isInEveryQuorum = weights.get(source) === 'intact' && sets.every((set) => isNeededBy(set, source));
+  return { ...base, attestable, proof, ...(isInEveryQuorum && { isInEveryQuorum }) };
+}
+
+function isNeededBy({ voters, size }: VoterSet, { serverId }: SurveyedMember): boolean {
+  return quorumOf(size) === size && serverId !== null && voters?.includes(serverId) === true;
 }
 
 /** Whether a member holds an entry that the source lacks, after the index at which the source was recovered. */

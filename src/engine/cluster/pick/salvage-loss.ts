@@ -45,7 +45,7 @@ export function withSalvagedEntries(ranking: Ranking, salvaged: SalvageOf): Rank
   return { ...ranking, order };
 }
 
-/** A salvaged member counts for no proof, so the loss is never `none`. */
+/** A salvaged member cannot prove that nothing was lost, so the loss is never `none`. */
 export function assessSalvagedLoss(resort: LastResort, salvage: Salvage, question: LossQuestion): LossReport {
   const ofLog = assessResortLoss(resort, question);
   const isWholeLog = ofLog.verdict !== 'certain' && isSoleVoter(question.source.member);

@@ -24,7 +24,7 @@ describe('the time of a loss, for a described disk', () => {
     ];
     const pick = {
       disks,
-      outcome: { report: { source: 'n1', loss, quorum: { voters: 3 } } },
+      outcome: { proof: {}, report: { source: 'n1', loss, quorum: { voters: 3 } } },
     } as unknown as DiskPick<RankedDisk>;
     return withFirstTime(describeLoss(pick), pick, caseDir).lines.join(' ');
   }

@@ -9,7 +9,7 @@ const CONFIRMED = {
 
 function ranked(safeTo: number, verdict = 'none', why = 'a is stopped') {
   const loss = { verdict, safeTo, why, statement: `Safe to ${safeTo}.` };
-  return { disks: [], outcome: { report: { source: 'a', loss } } } as never;
+  return { disks: [], outcome: { proof: {}, report: { source: 'a', loss } } } as never;
 }
 
 describe('the loss that recover run records after stopping the servers', () => {
