@@ -47,7 +47,7 @@ function findRemedy(cause: Cause, { site, server }: HostFindings): Remedy | null
   const logged = server?.lastRun?.sightings.find(({ causes }) => causes.includes(cause));
   // A server that still runs after a fatal message has only failed to reload its settings.
   if (site === null || (logged?.message.weight === 'fatal' && server?.isRunning === true)) return null;
-  return cause.remedy?.(site, logged?.line ?? '') ?? null;
+  return cause.remedy?.(site, logged?.record ?? '') ?? null;
 }
 
 /** Returns a script and its arguments, which succeed on the host if the remedy has been applied already. */

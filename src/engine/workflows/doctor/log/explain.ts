@@ -1,7 +1,15 @@
 import { UsageError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
-import { MEMBER_REMOVED, NO_LEADER, OTHER_HISTORY } from '../../../model/causes.ts';
+import {
+  MAJORITY_LOST,
+  MEMBER_DOWN,
+  MEMBER_REMOVED,
+  NO_LEADER,
+  OTHER_HISTORY,
+  SLOW_DISK,
+} from '../../../model/causes.ts';
 import { type Command, command, placeholder } from '../../../model/command.ts';
+import { OVERLOADED } from '../../../model/log-causes.ts';
 import type { Cause, Diagnosis, LogRules } from '../../../model/troubles.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import { readLogLines, type SkippedText } from './read-lines.ts';
@@ -16,6 +24,10 @@ const SIGNED_RECORDS = 2000;
 const MAX_EVIDENCE = 3;
 const ONLY_LOG = 'Only the log was read. With --host, --container or --statefulset, doctor examines the servers.';
 const KEEP_DATA = 'The log does not prove this cause, so leave the data as it is, and let doctor examine the hosts';
+const OWN_TROUBLE =
+  'Check the disk and the load of the host that has logged this first, because it is slow, which may cause the time-outs';
+const BLAMING_PEERS = [MAJORITY_LOST, MEMBER_DOWN];
+const SLOWNESS = [SLOW_DISK, OVERLOADED];
 
 /** The result of `doctor --log`. */
 export interface LogReport {
@@ -207,7 +219,7 @@ export function describeAlternative({ summary, check }: Cause): string {
 
 function diagnoseFrom(first: ExplainedSighting, { sightings, errors, lastLines }: Timeline): Diagnosis {
   const [cause, ...others] = first.causes;
-  const { summary, check, repair } = first.advice;
+  const { summary, check } = first.advice;
   const alike = [...new Set([first, ...sightings])].filter(
     ({ isPast, causes }) => !isPast && causes[0].id === cause.id,
   );
@@ -220,7 +232,9 @@ function diagnoseFrom(first: ExplainedSighting, { sightings, errors, lastLines }
   const calls = sightings.filter(({ isPast, peer }) => isLeaderless(first.message) && !isPast && peer !== null);
   const missing = groupBy(calls, ({ peer }) => peer).map(([each]) => each);
   const shown = [...new Set([...witnesses, ...missing, ...alike])].slice(0, MAX_EVIDENCE);
-  const quotes: Quote[] = [...shown, ...(isBare ? reasons.slice(0, 1) : [])];
+  const own = findOwnTrouble(first, sightings);
+  const quotes: Quote[] = [...shown, ...(own === undefined ? [] : [own]), ...(isBare ? reasons.slice(0, 1) : [])];
+  const repair = own === undefined ? first.advice.repair : `${OWN_TROUBLE}. If they remain: ${first.advice.repair}`;
   const isOwn = ['start', 'seal', 'join', 'lasting'].includes(first.message.topic);
   const servers = witnesses.flatMap(
     ({ member, peer }) => (isOwn ? member : first.message.topic === 'peer' ? peer : null) ?? [],
@@ -236,6 +250,19 @@ function diagnoseFrom(first: ExplainedSighting, { sightings, errors, lastLines }
     repair: isUnproven(first) ? `${KEEP_DATA}. If it is confirmed: ${repair}` : repair,
     unconfirmed: [[ONLY_LOG, ...confirmation].join(' '), ...others.map(describeAlternative)],
   };
+}
+
+/**
+ * A record of the same member that shows its own host to be too slow, which absent peers cannot cause. It may be why its
+ * calls time out, but not why one is refused.
+ */
+function findOwnTrouble(first: Sighting, sightings: readonly Sighting[]): Sighting | undefined {
+  if (first.message.weight !== 'symptom' || !BLAMING_PEERS.includes(first.causes[0])) return undefined;
+  const open = sightings.filter(({ isPast, member }) => !isPast && member === first.member);
+  if (open.some(({ record }) => /connection refused/i.test(record))) return undefined;
+  return open.find(
+    ({ message: { topic, causes } }) => topic === 'speed' && causes.every((each) => SLOWNESS.includes(each)),
+  );
 }
 
 /** Whether the repair gives up a member's data, although the record allows another cause. */

@@ -34,7 +34,7 @@ export function explainSightings({ sightings, clues }: Timeline, tables: Tables)
       (each) =>
         each.of.includes(usualCause) &&
         (each.isForLogAlone !== true || tables.reads === 'log alone') &&
-        (each.record?.test(sighting.line) ?? true) &&
+        (each.record?.test(sighting.record) ?? true) &&
         (each.clues?.some(isLogged) ?? true) &&
         each.unless?.some(isLogged) !== true,
     );

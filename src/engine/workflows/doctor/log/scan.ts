@@ -12,14 +12,18 @@ import type { Vocabulary } from './vocabulary.ts';
 export { isAboutTls, REPEATS } from './timeline.ts';
 
 const SHOWN_ERRORS = 5;
-const MAX_QUOTE = 2000;
+const MAX_QUOTE = 600;
+const MAX_RECORD = 2000;
 const MAX_NAMED_MEMBERS = 64;
+
+/** Go prints a request that it cannot apply as its bytes, which say nothing to a reader and may be a client's data. */
+const BYTES = /(?:0x[\da-f]{1,2}, ){8,}(?:0x[\da-f]{1,2})?/g;
 
 /** A record of a log, as it is quoted. */
 export interface Quote {
   /** Its first line in the input. */
   readonly lineNumber: number;
-  /** The whole record on one line, without secrets. */
+  /** The record on one line, without secrets. A long one lacks its middle. */
   readonly line: string;
   /** In the form of ISO 8601. Null if the record has none. */
   readonly time: string | null;
@@ -38,6 +42,8 @@ export interface LoggedError extends Quote {
 /** A known message of one member about one peer, and the last record that has it. */
 export interface Sighting extends Quote {
   readonly message: KnownMessage;
+  /** More of the record than `line`, for the readings. */
+  readonly record: string;
   /** Those of the message, without any that the rest of the log rules out. */
   readonly causes: KnownMessage['causes'];
   /** Further causes that are only listed. */
@@ -103,7 +109,8 @@ export class LogScan {
     const members = replay(this.digest.members);
     const sightings = rankConditions(members, this.vocabulary.messages).map(
       ({ member, series, message, causes, isOpen, since, closedAt }): Sighting => ({
-        ...quote(series.last, series.count, member.name, message.note === undefined ? 'whole' : 'first line'),
+        ...quote(series.last, series.count, member.name, partOf(message)),
+        record: onOneLine(series.last.text, partOf(message), MAX_RECORD),
         message,
         causes,
         releasedCauses: findReleasedCauses(series.last.text),
@@ -155,15 +162,24 @@ export class LogScan {
   }
 }
 
+type Part = 'whole' | 'first line';
+
+function partOf({ note }: KnownMessage): Part {
+  return note === undefined ? 'whole' : 'first line';
+}
+
 function quote(
   { text, lineNumber, time }: LogRecord,
   count: number,
   member: string | null,
-  part: 'whole' | 'first line' = 'whole',
+  part: Part = 'whole',
 ): Quote {
+  return { lineNumber, line: onOneLine(text, part, MAX_QUOTE), time: formatTime(time), count, member };
+}
+
+function onOneLine(text: string, part: Part, maxLength: number): string {
   // A stack says where a program has crashed, and not why.
   const [said = ''] = text.trim().split(part === 'whole' ? /\n\s*goroutine \d/ : '\n', 1);
-  const plain = said.startsWith('{') ? withoutFraming(said) : said;
-  const line = showLogText(plain.replaceAll(/\n[\s|]*/g, ' ').replaceAll(/: {2,}/g, ': '), MAX_QUOTE);
-  return { lineNumber, line, time: formatTime(time), count, member };
+  const plain = (said.startsWith('{') ? withoutFraming(said) : said).replaceAll(BYTES, '…');
+  return showLogText(plain.replaceAll(/\n[\s|]*/g, ' ').replaceAll(/: {2,}/g, ': '), maxLength);
 }

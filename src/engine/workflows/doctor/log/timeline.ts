@@ -16,7 +16,7 @@ const DYING_MS = 30_000;
 /** A shutdown takes no longer than this. */
 const SHUTDOWN_MS = 60_000;
 /**
- * A message that is repeated while its condition lasts is over if the server has logged on for this long without it.
+ * A message that is repeated while its condition lasts is over once the log has continued for this long without it.
  */
 const FADES_AFTER_MS = 5 * 60_000;
 const FAULT_FADES_AFTER_MS = 60 * 60_000;

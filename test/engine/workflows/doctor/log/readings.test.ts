@@ -70,6 +70,26 @@ describe('the reading of a logged message', () => {
         assert.doesNotMatch(repair, /etcdctl member (?:add|remove)|remove-peer|recover (?:plan|apply)/);
   });
 
+  it('quotes neither the bytes of a request nor all of a long record', async () => {
+    const bytes = await explain(`panic: failed to apply request: []byte{${'0x83, '.repeat(300)}0x1}`);
+    assert.deepEqual(bytes.diagnosis?.evidence, ['line 1: panic: failed to apply request: []byte{…}']);
+    const [before, after] = ['word '.repeat(100), 'more '.repeat(100)];
+    const { diagnosis } = await explain(`[ERROR] agent: ${before}No private IPv4 address found ${after}`);
+    assert.match(diagnosis!.repair, /^Set bind_addr/);
+    assert.ok(diagnosis!.evidence[0]!.length < 620);
+  });
+
+  it('puts the slowness of the logging host before peers that time out, and not before peers that refuse', async () => {
+    const repair = async (error: string) => {
+      const call = `etcd[7]: health check for peer 1a2b could not connect: dial tcp 192.0.2.2:2380: ${error}`;
+      const { diagnosis } = await explain('etcd[7]: slow fdatasync took 9s', call, 'etcd[7]: etcdserver: no leader');
+      assert.equal(diagnosis?.cause, 'majority-lost');
+      return diagnosis.repair;
+    };
+    assert.match(await repair('i/o timeout'), /^Check the disk and the load .* If they remain: Start/);
+    assert.match(await repair('connect: connection refused'), /^Start/);
+  });
+
   it('does not call a Vault sealed that has failed to start', async () => {
     const { conditions } = await explain(
       'Error initializing storage of type raft: no space left on device',
