@@ -99,7 +99,14 @@ export function checkedAnswer<Report extends { readonly checks: readonly DoctorC
     data: {
       ...report,
       checks: checks.map(
-        ({ fixCommand: _command, hasFurtherSteps: _steps, isUnknown: _unknown, cause: _cause, ...check }) => check,
+        ({
+          fixCommand: _command,
+          hasFurtherSteps: _steps,
+          isUnknown: _unknown,
+          isAwaited: _awaited,
+          cause: _cause,
+          ...check
+        }) => check,
       ),
     },
     findings: checks

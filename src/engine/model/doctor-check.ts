@@ -15,6 +15,8 @@ export interface DoctorCheck extends CheckLine {
   readonly hasFurtherSteps?: true;
   /** Set if the check could not find its answer, as opposed to having nothing to judge. */
   readonly isUnknown?: true;
+  /** Set if it has seen that the cluster has added this server, which has never run. */
+  readonly isAwaited?: true;
   /** Set if what the check has found explains a server that does not serve. */
   readonly cause?: Cause;
 }

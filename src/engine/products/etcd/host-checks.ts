@@ -291,7 +291,7 @@ async function judgeFounding(server: ConfiguredServer): Promise<DoctorCheck[]> {
   // A founding member has its name before its first start. One that was added has none.
   if (entry?.name !== '') return [];
   const detail = 'it was added to a running cluster, but with the state new it would create another one';
-  return [wrong('initial-cluster', detail, 'Set --initial-cluster-state=existing')];
+  return [{ ...wrong('initial-cluster', detail, 'Set --initial-cluster-state=existing'), isAwaited: true }];
 }
 
 /** Makes the comparison that etcd makes at a start without data, with the member list from the same peer URLs. */
@@ -327,6 +327,16 @@ async function judgeJoining(server: ConfiguredServer): Promise<DoctorCheck> {
   if (entry === undefined)
     return wrong(name, `the cluster has no member at ${showList(own, 'or')}`, `Add it first: ${add}`);
   if (entry.name !== '') return judgeReturning(entry.name, self, own[0]);
+  return { ...compareWithPeers(settings, members, entry), isAwaited: true };
+}
+
+type PeerMember = z.output<typeof PEER_MEMBERS>[number];
+
+/** @param entry The member that was added for this server. */
+function compareWithPeers(settings: Settings, members: readonly PeerMember[], entry: PeerMember): DoctorCheck {
+  const name = 'initial-cluster';
+  const self = firstSetting(settings, 'name') ?? 'default';
+  const listed = parseInitialCluster(settings);
   const count = new Set(listed.map((each) => each.name)).size;
   const known = members.flatMap(({ peerURLs }) => peerURLs);
   const strange = listed.filter(({ url }) => !known.includes(url)).map(({ url }) => url);

@@ -36,6 +36,17 @@ describe('the checks of doctor beside its diagnosis', () => {
     }
   });
 
+  it('do not fit a server to its own side of a split', () => {
+    const checks = [
+      warning('initial-cluster', 'outdated', 'Set it'),
+      warning('leftovers', 'it is forced', 'Remove it'),
+    ];
+    const fixes = (cause: string) => reconcileHostChecks('c', checks, diagnosed(cause, {})).map(({ fix }) => fix);
+    for (const cause of ['other-cluster', 'other-history'])
+      assert.match(fixes(cause).join(), /^Follow .* again,Remove it$/);
+    assert.deepEqual(fixes('stopped'), ['Set it', 'Remove it']);
+  });
+
   it('do not fail for a spare host, a removed member or a server that was stopped', () => {
     const cases = {
       'never-joined': { server: RUNNING, isBlank: true },

@@ -5,7 +5,7 @@ import { type MemberList, nameOf, toleranceOf } from '../../../live/member-list.
 import * as causes from '../../../model/causes.ts';
 import { type Command, formatCommand, type ToolCommand, withFlags } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
-import { counted } from '../../../model/measure-words.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
 import { type Fault, type HostFindings, returnOf } from './facts.ts';
 import { failsToStart } from '../host/server-checks.ts';
@@ -69,7 +69,7 @@ export function diagnose(facts: DiagnosisFacts): Verdict {
   const all = hostFindings
     .flatMap((findings): ServerFault[] => {
       const fault = findFault(findings, list, hostFindings);
-      return fault === null ? [] : [{ ...fault, findings }];
+      return fault === null ? [] : [asAwaited({ ...fault, findings }, facts)];
     })
     .sort((a, b) => urgency(a) - urgency(b));
   const [first] = all;
@@ -108,6 +108,7 @@ function ofServers(first: ServerFault, all: readonly ServerFault[], facts: Diagn
     ),
     ...others.map(describeOther),
     ...(isFirstStart(facts, first) ? [NO_DATA] : []),
+    ...(first.cause === causes.WRONG_VERSION ? describeVersions(facts.list) : []),
   ];
   const repair = same.every((each) => each.repair === first.repair)
     ? first.repair
@@ -225,6 +226,12 @@ function hostOf({ findings }: ServerFault): string {
   return findings.host;
 }
 
+/** The data of a server that is too old has usually come from the others. */
+function describeVersions(list: MemberList | null): string[] {
+  const versions = new Set(list?.members.flatMap(({ healthy, version }) => (healthy ? (version ?? []) : [])));
+  return versions.size === 0 ? [] : [`the members that serve run version ${showList([...versions])}`];
+}
+
 function describeOther(fault: ServerFault): string {
   return `${hostOf(fault)} has another fault: ${fault.summary ?? fault.cause.summary}`;
 }
@@ -303,7 +310,8 @@ function repairs(
       return restarts && findings.restart !== null ? [command, findings.restart] : [command];
     }),
   );
-  if (isFirstStart(facts, first)) return [...commands, ...inOneLine(faults.flatMap(plainStart))];
+  if (isFirstStart(facts, first) || isAwaited(facts, first))
+    return [...commands, ...inOneLine(faults.flatMap(plainStart))];
   if (commands.length > 0) return returns === 'itself' ? commands : [...commands, recover];
   // No server has to be started or replaced, so `recover run` has nothing to do.
   return cause === causes.AUDIT_BLOCKED ? [] : [withReplacements(recover, all)];
@@ -318,6 +326,26 @@ function isFirstStart({ list, hostFindings }: DiagnosisFacts, fault: ServerFault
   if (findings.server === null || !failsToStart(findings.server) || cause === causes.NOT_MOUNTED) return false;
   const isNew = (each: HostFindings): boolean => each.isBlank && leftoversOf(each).length === 0;
   return list?.leader == null && ['restart', 'itself'].includes(returnOf(fault)) && hostFindings.every(isNew);
+}
+
+/**
+ * Whether the only member has lost its majority by adding this server, which has never run. Its start ends the outage,
+ * and can lose nothing, because the first member takes part in every majority.
+ */
+function isAwaited(facts: DiagnosisFacts, { findings: { isBlank, checks } }: ServerFault): boolean {
+  const isAdded = isBlank && checks.some((check) => check.isAwaited === true);
+  return isAdded && facts.list?.leader == null && countVoters(facts) === 2;
+}
+
+/** The start of an awaited voter comes before a recovery. */
+function asAwaited(fault: ServerFault, facts: DiagnosisFacts): ServerFault {
+  if (!isAwaited(facts, fault)) return fault;
+  const evidence = [...fault.evidence, 'it was added as the second voter, so there is no majority until it runs'];
+  if (returnOf(fault) === 'restart') return { ...fault, evidence };
+  const fix = fault.findings.checks.find((check) => check.isAwaited === true)?.fix;
+  const repair = fix === undefined ? 'Start it' : `${fix}, and start it`;
+  const cause = fix === undefined ? causes.NEVER_JOINED : causes.WRONG_JOIN_SETTINGS;
+  return { findings: fault.findings, cause, evidence, repair, returns: 'restart' };
 }
 
 /** A supervisor that keeps trying, as Kubernetes does, needs no command. */

@@ -1,5 +1,12 @@
 // Each check sees only a part of the cluster. This module keeps them from contradicting the diagnosis, which sees all.
-import { AUDIT_BLOCKED, CUT_OFF, MEMBER_REMOVED, NEVER_JOINED, OTHER_HISTORY } from '../../../model/causes.ts';
+import {
+  AUDIT_BLOCKED,
+  CUT_OFF,
+  MEMBER_REMOVED,
+  NEVER_JOINED,
+  OTHER_CLUSTER,
+  OTHER_HISTORY,
+} from '../../../model/causes.ts';
 import { type Command, formatCommand } from '../../../model/command.ts';
 import { type DoctorCheck, warning, wrong } from '../../../model/doctor-check.ts';
 import type { Cause, Diagnosis } from '../../../model/troubles.ts';
@@ -27,6 +34,9 @@ const FOLLOW = 'Follow the diagnosis';
 const SYMPTOMS = ['margin', 'endpoints', 'term', 'pods', 'services'];
 /** These checks of a host also fail when the cluster has dropped a running server because of another fault. */
 const SYMPTOMS_ON_HOST = ['serving', 'identity'];
+/** These checks of a host take the members in its own data for the right ones. */
+const TRUSTING_OWN_DATA = ['initial-cluster', 'membership', 'identity'];
+const SPLITS = [OTHER_CLUSTER.id, OTHER_HISTORY.id];
 
 export function reconcileClusterChecks(checks: readonly DoctorCheck[], found: Diagnosed): readonly DoctorCheck[] {
   if (found.hostFindings.length === 0) return checks;
@@ -50,7 +60,15 @@ export function reconcileHostChecks(host: string, checks: readonly DoctorCheck[]
   // Nothing is logged when an audit device works again, but a server that has listed the members has audited that.
   const isAuditing = found.hasLeader && found.diagnosis?.cause !== AUDIT_BLOCKED.id;
   const present = checks.filter(({ cause }) => cause !== AUDIT_BLOCKED || !isAuditing);
-  return reviseAdvice(present, isExplained ? SYMPTOMS_ON_HOST : [], found);
+  const isSplit = SPLITS.includes(found.diagnosis?.cause ?? '');
+  return reviseAdvice(isSplit ? present.map(untilMerged) : present, isExplained ? SYMPTOMS_ON_HOST : [], found);
+}
+
+/** Until one side of a split has been chosen, advice that fits a server to its own data may keep the split. */
+function untilMerged(check: DoctorCheck): DoctorCheck {
+  if (check.fix === undefined || !TRUSTING_OWN_DATA.includes(check.name)) return check;
+  const { fixCommand: _command, ...rest } = check;
+  return { ...rest, fix: `${FOLLOW}, which may replace this data, and then run doctor again` };
 }
 
 /** A removed member may have been retired on purpose, unless it runs and should therefore have joined again. */
