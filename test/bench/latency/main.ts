@@ -11,7 +11,7 @@ import { withScratch } from '../../../src/engine/live/servers/child-server.ts';
 import type { BenchCluster, StartBench } from '../../../src/engine/live/servers/driver.ts';
 import { type Figure, FIGURES } from '../../../src/engine/model/bench-record.ts';
 import { measureWrites, percentile } from '../../../src/engine/workflows/bench/measures.ts';
-import { openBench, summarize, thisMachine, withTls } from '../../../src/engine/workflows/bench/run-bench.ts';
+import { openBench, summarize, thisMachine } from '../../../src/engine/workflows/bench/run-bench.ts';
 import { printLayers } from './layers.ts';
 import { printProfile } from './profile.ts';
 import { measure, measureAroundSnapshot, type Run, STEADY, VALUE_BYTES, writerTo } from './snapshot.ts';
@@ -34,7 +34,6 @@ const program = [process.execPath, '--require', recorder, path.join(root, 'bin/r
 const tool = { program, version: 'of this checkout' };
 
 const REAL: Record<string, StartBench> = {
-  'etcd-tls': withTls(await openBench('etcd', tool)),
   etcd: await openBench('etcd', tool),
   embedded: await openBench('native', tool),
 };
