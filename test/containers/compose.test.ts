@@ -17,7 +17,7 @@ interface Examined {
 }
 
 describe('the containers of compose files', function () {
-  this.timeout(300_000);
+  this.timeout(420_000);
   const bed = useContainers('docker');
   const machine = () => bed().machines[0]!;
   const cli = (...words: string[]) => bed().spawnCli(words, machine()).ended;
@@ -107,6 +107,27 @@ describe('the containers of compose files', function () {
     const start = script('/start.sh', 'cd /state', `exec etcd --name one ${LISTEN.join(' ')}`);
     await run('scripted', start, volume('/state'), '--entrypoint=/start.sh', IMAGES.bitnami);
     await saveAndRestore('scripted', ETCD, '/state/one.etcd');
+  });
+
+  it('recovers a Consul that listens only on its loopback, and whose address then goes to another server', async function () {
+    const program = hashicorpBinary('consul');
+    skipWithout(this, 'missing' in program ? program.missing : null);
+    await machine().engine('network', 'create', 'quiet');
+    const names = ['consul1', 'consul2', 'consul3'];
+    const agent = 'consul agent -server -bootstrap-expect=3 -retry-join=consul1 -data-dir=/data'.split(' ');
+    const quick = '-hcl=disable_update_check=true performance { raft_multiplier=1 }';
+    for (const name of names) await run(name, '--network=quiet', volume('/data'), IMAGES.consul, ...agent, quick);
+    const kv = (name: string, ...words: string[]) => machine().engine('exec', name, 'consul', 'kv', ...words);
+    await waitFor('a write', () => kv('consul2', 'put', 'a', 'kept'), 90_000, 1000);
+    await waitFor('its copy', () => kv('consul2', 'get', '-stale', 'a'));
+    for (const name of ['consul1', 'consul3']) {
+      await machine().engine('kill', name);
+      await machine().engine('run', '--rm', `--volumes-from=${name}`, IMAGES.busybox, 'sh', '-c', 'rm -r /data/*');
+    }
+    // The survivor starts first and gets the lowest address. The next server gets the one that it had.
+    await recover(bed(), ['--container', names.join(',')], machine());
+    for (const name of names) assert.equal((await kv(name, 'get', 'a')).trim(), 'kept');
+    await machine().engine('rm', '--force', ...names);
   });
 
   it('asks a server whose data only its process shows, and reads its log once it is stopped', async () => {

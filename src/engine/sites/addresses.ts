@@ -4,8 +4,13 @@ import type { Host } from './host.ts';
 
 /** The IPv4 addresses that the server of a host has after its next start, if all these hosts are stopped and it starts first. */
 export async function readNextAddresses(host: Host, stopped: readonly Host[]): Promise<string[]> {
-  const predicted = (await host.container?.predictAddresses?.(stopped)) ?? [];
+  const predicted = await predictAddresses(host, stopped);
   return predicted.length > 0 ? predicted : readHostAddresses(host);
+}
+
+/** The same, but empty if a stop and a start do not change them. */
+export async function predictAddresses(host: Host, stopped: readonly Host[]): Promise<string[]> {
+  return (await host.container?.predictAddresses?.(stopped)) ?? [];
 }
 
 /** The IPv4 addresses of a host without loopback and link-local ones. Empty if its kernel does not list them. */

@@ -287,14 +287,21 @@ export class ContainerHost implements Host, Container {
     if (meant === undefined) return { kind: 'direct', address: joinAddress(addedAddress(own, host) ?? host, port) };
     if (!hasProcess(meant)) return { kind: 'stopped' };
     if (meant.HostConfig.NetworkMode === 'host') return { kind: 'direct', address: joinAddress(bound ?? host, port) };
-    if (isOwn && bound !== null && isLoopback(bound))
+    if (isOwn && bound !== null && isLoopback(bound)) return this.findWayToLoopback(own, joinAddress(bound, port));
+    return this.findWayInto(meant, port, isOwn ? bound : host);
+  }
+
+  /** That is where Consul takes clients by default. Only a helper in the network of the container gets there. */
+  private async findWayToLoopback(own: Inspected, address: string): Promise<Way> {
+    if (!this.isLocal || this.shell !== null)
       throw new HostError(
         this.name,
         'forwarding',
         `the server in ${own.Name} takes clients only on the loopback of its container`,
         'Let it listen on 0.0.0.0',
       );
-    return this.findWayInto(meant, port, isOwn ? bound : host);
+    const entrance = entranceOf(await this.engine(), own, this.image);
+    return { kind: 'relayed', address, entrance, startedAt: own.State.StartedAt };
   }
 
   /** A private address may lead to something else, unless the machine is the gateway of the container's network. */

@@ -38,6 +38,7 @@ import { describeNeeds } from './backup.ts';
 import { blockOldVoters } from './block-voters.ts';
 import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
+import { withNextAddress } from './next-address.ts';
 import { type HostsPick, lossAfterStop, pickAgain, planRecovery } from './ranking.ts';
 import { serversOn } from '../../../cluster/situation/judge.ts';
 import { withFirstTime } from './first-loss.ts';
@@ -260,7 +261,8 @@ async function prepareRecovery(
   let planned!: Awaited<ReturnType<typeof planAndBuild>>;
   const file = newPlanFile(runCase.directory);
   await steps.take('plan', null, async () => {
-    planned = await planAndBuild(pick, source, steps);
+    const placed = options.selfAddress === undefined ? await withNextAddress(pick, source) : pick;
+    planned = await planAndBuild(placed, source, steps);
     await checkOthers(planned.plan, source, steps, 'before');
     return `plan ${shortPlanId(planned.plan)} keeps the log of ${source.name} up to entry ${planned.plan.keepTo}`;
   });
