@@ -274,6 +274,9 @@ describe('the settings of a server in a container', () => {
     assert.equal(await directoryOf(['etcd', '--name', 'a']), '/a.etcd');
     assert.equal(await directoryOf(['sh', '-c', 'cd /v && exec etcd']), '/v/default.etcd');
     assert.equal(await directoryOf(['/in.sh', 'etcd'], { '/in.sh': 'export ETCD_DATA_DIR=/v\nexec "$@"' }), '/v');
+    const choosing = 'case "$1" in\n proxy) set -- other;;\n db|etcd) exec "$@" --name b;;\nesac\netcd --data-dir /tmp';
+    assert.equal(await directoryOf(['sh', '/in.sh', 'etcd'], { '/in.sh': choosing }), '/b.etcd');
+    assert.equal(await directoryOf(['/in.sh', 'etcd'], { '/in.sh': choosing.replace('proxy', 'e*') }), 'directory');
     assert.equal(await directoryOf(['etcd'], {}, false), 'directory');
     assert.equal(await directoryOf(['sh', '-c', '. /settings; exec etcd']), 'directory');
     assert.equal(await directoryOf(['/in.sh', 'etcd']), 'directory');

@@ -152,12 +152,29 @@ export function findScriptFile({ words, workingDirectory }: StartedContainer) {
 }
 
 /** The same container, as if its command had the text of that script. Null if the text shows no start of a server. */
-export function withScriptText(container: StartedContainer, text: string): StartedContainer | null {
+export function withScriptText(container: StartedContainer, whole: string): StartedContainer | null {
   const { file = '', args = [] } = findScriptFile(container) ?? {};
+  const text = takeBranch(whole, args[0] ?? '');
   // What a script does to its arguments is not followed.
   if (text.includes('\0') || (args.length > 0 && /\bshift\b|\bset\s+--/.test(text))) return null;
   const words = ['sh', '-c', text.replaceAll('"$@"', () => args.map(shellQuote).join(' ')), file];
   return findServerScript(words) === null ? null : { ...container, words };
+}
+
+/** An image for several programs chooses one with `case "$1"`. Returns the script with only the branch for this word. */
+function takeBranch(text: string, word: string): string {
+  const found = /^[ \t]*case\s+"?\$(?:1|\{1\})"?\s+in\b(.*?)\besac\b/ms.exec(text);
+  if (found === null || /\bcase\b/.test(found[1] ?? '')) return text;
+  for (const branch of (found[1] ?? '').split(';;')) {
+    const [, patterns = '', body = ''] = /^([^)]*)\)(.*)$/s.exec(branch.replaceAll(/^[ \t]*#.*$/gm, '')) ?? [];
+    const names = patterns.split('|').map((pattern) => pattern.trim().replaceAll(/["'(]/g, ''));
+    if ((patterns !== '' && names.includes(word)) || names.includes('*')) {
+      const isLast = scanShell(body).commands.at(-1)?.[0]?.value === 'exec';
+      return `${text.slice(0, found.index)}${body}\n${isLast ? '' : text.slice(found.index + found[0].length)}`;
+    }
+    if (/[*?[$]/.test(patterns)) break;
+  }
+  return text;
 }
 
 /**
