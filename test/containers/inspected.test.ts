@@ -48,8 +48,6 @@ describe('the description of a container', () => {
     const usual = docker({ Subnet: 'fd00::/64' }, { Subnet: '172.18.0.0/16' });
     assert.equal(firstFreeAddress(usual, ['172.18.0.2', '172.18.0.4']), '172.18.0.3');
     assert.equal(firstFreeAddress(docker({ Subnet: '10.0.0.0/24', Gateway: '10.0.0.254' }), []), '10.0.0.1');
-    const podman = JSON.stringify([{ subnets: [{ subnet: '10.89.0.0/24', gateway: '10.89.0.1' }] }]);
-    assert.equal(firstFreeAddress(podman, []), '10.89.0.2');
     assert.equal(firstFreeAddress(docker(), []), null);
   });
 
