@@ -23,7 +23,10 @@ export type ReadingId = (typeof READING_IDS)[number];
 const READING: Catalogue = {
   ids: READING_IDS,
   flags: Object.fromEntries(
-    ['--format', '--timeout', '--redact', '--log-file', '--from', '--wal-dir'].map((flag) => [flag, true]),
+    ['--format', '--timeout', '--redact', '--log-file', '--from', '--wal-dir', '--sudo-password-file'].map((flag) => [
+      flag,
+      true,
+    ]),
   ),
 };
 

@@ -1,6 +1,5 @@
 // Restore drills on three spares, beside a production cluster that takes writes and has the same template of settings.
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -35,21 +34,6 @@ const CHECKS: Record<Product, string> = {
 };
 /** Keeps the copy until the test has looked at it. */
 const HOLD = 'touch checking; until [ -e seen ]; do sleep 0.05; done';
-
-/** Searches from outside all that a machine can write to: its root, its volumes, /run, /dev and the changes to /usr. */
-async function findMarker(bed: Bed, n: number): Promise<string[]> {
-  const mounts = (await bed.root(n, 'cat /proc/mounts')).split('\n').map((line) => line.split(' '));
-  const places = mounts
-    .filter(([, , type = '', options]) => options?.startsWith('rw') && !/^(proc|cgroup2|devpts|overlay)$/.test(type))
-    .map(([, place]) => `${bed.path(n, place!)}/`);
-  assert.ok(places.length >= 4, places.join(' '));
-  const search = ['-xdev', '-type', 'f', '-exec', 'grep', '-lsF', MARKER, '{}', '+'];
-  // grep's exit code says that some files have no match.
-  const found = await new Promise<string>((resolve) =>
-    execFile('find', [...places, path.join(bed.directory, bed.name(n), 'usr'), ...search], (_, text) => resolve(text)),
-  );
-  return found.split('\n').filter(Boolean);
-}
 
 /** @param depth `short` runs one drill. */
 export function describeRestoreDrill(product: Product, depth: 'short' | 'full'): void {
@@ -160,7 +144,7 @@ export function describeRestoreDrill(product: Product, depth: 'short' | 'full'):
 
       assert.deepEqual(await readCounters(), Array(counters.length).fill(0));
       for (const [at, n] of SPARES.entries()) {
-        assert.deepEqual(await findMarker(bed, n), []);
+        assert.deepEqual(await bed.findText(n, MARKER), []);
         assert.equal(await listFiles(n), filesBefore[at]);
         assert.equal(await bed.root(n, 'nft list ruleset'), '');
       }
@@ -221,7 +205,7 @@ export function describeRestoreDrill(product: Product, depth: 'short' | 'full'):
       await (product === 'vault' ? shipLease() : ship().then(stopShipping));
       await pause(3000);
       const { rpoMs } = await drill(async () => {
-        for (const n of SPARES) assert.notDeepEqual(await findMarker(bed, n), [], 'the search finds a copy');
+        for (const n of SPARES) assert.notDeepEqual(await bed.findText(n, MARKER), [], 'the search finds a copy');
         if (product !== 'vault') return;
         for (const n of SPARES) assert.equal((await callApi<any>(bed, n, 'sys/seal-status')).sealed, false);
         const active = await findActive();

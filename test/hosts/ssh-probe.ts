@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import net from 'node:net';
 import { PassThrough } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
+import { chooseSudoPassword } from '../../src/cli/sudo/source.ts';
 import { type Host, HostError } from '../../src/engine/sites/host.ts';
 import { lockHosts } from '../../src/engine/sites/lock.ts';
 import { sshHost } from '../../src/engine/sites/ssh/ssh.ts';
@@ -15,6 +16,23 @@ const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
     const [data, output] = [randomBytes(2_000_000), new PassThrough()];
     const [copy] = await Promise.all([buffer(output), host.run('cat', [], { input: [data], output })]);
     return copy.equals(data);
+  },
+  /** Sends more than a call keeps for another attempt. */
+  async upload(host) {
+    const input = Array.from({ length: 400 }, () => Buffer.alloc(65_536, 'exit 9\n'));
+    return (await host.run('wc -c', [], { input })).stdout;
+  },
+  /** Each call gives up before sudo can refuse a password. */
+  async impatient(host) {
+    for (let count = 0; count < 8; count += 1) await host.run(':', [], { timeoutMs: 700 }).catch(() => undefined);
+    return host.run(':');
+  },
+  /** Each of these calls needs a shell of its own, and prints all its input. */
+  async echo(host) {
+    const ends = await Promise.all(
+      [1, 2, 3, 4, 5, 6].map(() => host.run('cat; id -u', [], { input: [Buffer.from('in ')] })),
+    );
+    return [...new Set(ends.map(({ stdout }) => stdout))];
   },
   async many(host) {
     const script = 'sleep 0.1; echo "$SSH_CONNECTION"';
@@ -49,6 +67,7 @@ const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
   },
 };
 
+await chooseSudoPassword({}, () => undefined);
 const [action = '', ...targets] = process.argv.slice(2);
 const outcomes = targets.map(async (target) => {
   const outcome = await ACTIONS[action]!(sshHost(target)).catch((error: HostError) => ({

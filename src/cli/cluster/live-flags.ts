@@ -6,6 +6,7 @@ import { CLUSTER_KINDS, productNamed, PRODUCTS } from '../../engine/products/ind
 import type { Profile } from '../../engine/workflows/profiles/profile.ts';
 import type { OperatorCredentials } from '../../engine/sites/servers/access.ts';
 import { engineFlag, flagsIn, splitCommas, type Values } from '../flags/common.ts';
+import { noteProfileInUse } from '../sudo/source.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
 import {
   authorityOf,
@@ -73,6 +74,7 @@ export function namesHosts(given: Pick<LiveFlagValues, 'host' | 'container' | 's
 export async function profileOf(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promise<Profile | null> {
   const name = flags.profile ?? env['RAFT_INSPECTOR_PROFILE'];
   if (name === undefined || name === '' || flags.lab !== undefined) return null;
+  noteProfileInUse(name);
   return (await import('../../engine/workflows/profiles/profile.ts')).readProfile(name, env);
 }
 

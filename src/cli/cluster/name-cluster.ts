@@ -5,6 +5,7 @@ import {
   formatArguments,
   placeholder,
   PROGRAM,
+  withSudoPasswordFile,
 } from '../../engine/model/command.ts';
 
 // The code that writes a hint knows a connection, and not the flags that opened it. Without them, the command in the
@@ -39,7 +40,9 @@ export function nameCluster(text: string, connection: ConnectionFlags): string {
   if (flags === '') return text;
   // Hosts that were named may be only a part of the cluster, but a StatefulSet is all of it.
   const named = connection.statefulset === undefined ? text : text.replaceAll(UNKNOWN_HOSTS, () => flags);
-  return named.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : `${found} ${flags}`));
+  const all = formatArguments(withSudoPasswordFile({ id: '', args: [], flags: connection }));
+  const complete = (found: string): string => `${found} ${found.includes(' --sudo-password-file ') ? flags : all}`;
+  return named.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : complete(found)));
 }
 
 /** The same for the hint of an error. */

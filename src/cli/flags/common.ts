@@ -123,6 +123,8 @@ export const globalFlags = {
     summary: 'What to hide: none, values, or all (values are hidden and keys are hashed)',
   }),
   'log-file': text('<path>', 'Append a log of this run to the file, as JSON lines'),
+  'sudo-password-file': text('<file>', 'File with the password for sudo on the hosts (default: asked on a terminal)'),
+  'ask-sudo-password': toggle('Ask for the password for sudo at the start', { exclusive: ['sudo-password-file'] }),
 };
 
 /** One place: `[label=]path`. Commands that take several also set `static strict = false` and read `argv`. */

@@ -37,6 +37,8 @@ import { type Command, type CommandId, PROGRAM } from '../../engine/model/comman
 import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
 import { withoutMisplacedSecrets, withoutSecrets } from './hide-secrets.ts';
+import { closePrompt } from '../sudo/prompt.ts';
+import { chooseSudoPassword, type SudoFlagValues } from '../sudo/source.ts';
 
 /** The result of a command. The base command turns it into a screen or a JSON envelope, and an exit code. */
 export interface Answer<T> {
@@ -99,7 +101,9 @@ function openRunLog(file: string): RunLog {
 }
 
 /** The global flags as parsed. */
-type Globals = Omit<Interfaces.InferredFlags<typeof globalFlags>, 'no-color' | 'log-file'> & { override: string[] };
+type Globals = Omit<Interfaces.InferredFlags<typeof globalFlags>, 'no-color' | 'log-file' | keyof SudoFlagValues> & {
+  override: string[];
+};
 
 /** How long a whole command may take, and the flag that says so. */
 interface TimeLimit {
@@ -154,6 +158,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
     const stop = this.answerInterrupts();
     try {
       const answer = await this.execute();
+      closePrompt();
       this.display?.clear();
       this.end(await present(answer, this.thisRun, manner()), answer);
     } catch (error) {
@@ -229,6 +234,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
       const values = flags.redact === 'none' ? [] : [parsed.args['value'], parsed.flags['value-is']];
       this.runLog('info', 'started', { command: this.id, argv: withoutSecrets(this.argv, values) });
     }
+    await chooseSudoPassword(parsed.flags as SudoFlagValues, () => this.display?.clear());
     // The thread of a command that only reads is timed by its supervisor.
     if ((flags.timeout ?? this.timeLimit) !== undefined && this.isEndedByTimeout && isMainThread) {
       const { enforceLimits } = await import('./time-limit.ts');
@@ -249,6 +255,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
 
   private async fail(error: unknown): Promise<void> {
     const run = this.thisRun;
+    closePrompt();
     this.display?.clear();
     const failure = toFailure(this.errorToReport(error), run.command);
     this.runLog('error', 'failed', { ...failure.body, stack: failure.stack });

@@ -24,7 +24,10 @@ function hideValues(words: readonly string[], isHidden: (flag: string, value: st
  * either, so the command behaves as it would have, but no message, suggested command or record can repeat the secret.
  */
 export function withoutMisplacedSecrets(words: readonly string[]): string[] {
-  return hideValues(words, (flag, value) => {
+  const withoutAnswer = words.map((word) => word.replace(/^(--ask-sudo-password=).*/s, `$1${HIDDEN}`));
+  return hideValues(withoutAnswer, (flag, value) => {
+    // A password can have any form.
+    if (flag === '--sudo-password-file') return value !== '-' && !fs.existsSync(value);
     const isOfToken = TOKEN_FILE.test(flag);
     const isSecret = looksLikeSecret(value) || (isOfToken && UUID.test(value));
     return (isOfToken || KEY_FILE.test(flag)) && isSecret && !fs.existsSync(value);

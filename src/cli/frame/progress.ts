@@ -2,6 +2,7 @@ import { UnreachableError } from '../../engine/errors.ts';
 import type { Progress } from '../../engine/model/reading.ts';
 import { escapeControl } from './escape.ts';
 import { isTerminal, writeError } from './output.ts';
+import { isPromptOpen } from '../sudo/prompt.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
 
 export type StepStatus = 'started' | 'done' | 'failed';
@@ -129,6 +130,7 @@ export function createProgressDisplay(options: ProgressOptions = {}): ProgressDi
   }
 
   function paint(bar: string): void {
+    if (isPromptOpen()) return;
     const lines = rows === null ? [`  ${bar}`] : rows.lines(bar);
     write(over(`${lines.map((line) => `${line.slice(0, columns - 1)}\u001b[K`).join('\n')}`));
     painted = lines.length;

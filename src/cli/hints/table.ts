@@ -369,6 +369,13 @@ export const FLAG_HABITS: readonly FlagHabit[] = [
     action: 'drop',
     note: 'Certificates are always verified. Give --cacert, and --tls-server-name if they have another name',
   }),
+  toggle('K, ask-become-pass, ask-become-password, ask-sudo-pass', { to: ['ask-sudo-password'] }),
+  renamed('become-password-file, become-pass-file, sudo-pass-file', 'sudo-password-file'),
+  option('sudo-password, sudo-pass, become-password, become-pass', {
+    to: ['sudo-password-file'],
+    action: 'secret',
+    note: 'Others can read a command line. Put the password into a file, or leave the flag out to be asked for it',
+  }),
   toggle('sudo, become', { to: ['host'], action: 'drop', note: 'On hosts, sudo is used without a flag' }),
   // Output.
   option(OUTPUT, { value: /^(?:json|yaml|table)$/, to: ['format'] }),

@@ -6,6 +6,7 @@ import type { HostFlagValues } from '../flags/hosts.ts';
 import { askText } from '../frame/change-command.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
+import { lastingPasswordFile } from '../sudo/source.ts';
 
 // The questions of `recover run` on a terminal.
 
@@ -42,7 +43,8 @@ export async function offerProfile(flags: HostFlagValues & Omit<LiveFlagValues, 
     const name = await ask('Name under which to save these hosts as a profile (Enter skips):');
     if (name === '') return;
     const { saveProfile } = await import('../../engine/workflows/profiles/save-profile.ts');
-    const file = saveProfile(name, { ...flags, 'cluster-kind': kind }, process.env);
+    const profile = { ...flags, 'cluster-kind': kind, 'sudo-password-file': lastingPasswordFile() };
+    const file = saveProfile(name, profile, process.env);
     const lines = [`Saved in ${file}`, `Next time: ${commandText('recover run', [], { profile: name })}`];
     for (const line of lines) writeError(`  ${escapeControl(line)}\n`);
   } catch (error) {

@@ -10,6 +10,7 @@ import { stepHead } from '../render/runbook.ts';
 import { PROGRAM } from '../../engine/model/command.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { CAN_ASK, promptFor } from '../frame/change-command.ts';
+import { RELAY_VARIABLE } from '../sudo/source.ts';
 
 /** What a run says while it works, on stderr: each step as it begins, and what its commands print. */
 export function createRunbookReporter(
@@ -77,13 +78,15 @@ export async function askOperator(question: string): Promise<string | null> {
  * A PATH on which `raft-inspector` is this very program: the one that wrote the journal runs the steps too. It is
  * replaced as a whole: a command of an earlier run may start it at this moment, and half of it would do nothing and
  * exit with 0.
+ * @param relay The socket at which it gets the password for sudo. The other commands of a step are not told of that.
  */
-export function pathWith([node, script]: readonly [string, string], directory: string): string {
+export function pathWith([node, script]: readonly [string, string], directory: string, relay?: string): string {
   const before = process.env['PATH'] ?? '/usr/bin:/bin';
   const bin = path.join(directory, 'bin');
   fs.mkdirSync(bin, { recursive: true });
   const program = path.join(bin, PROGRAM);
-  fs.writeFileSync(`${program}.new`, `#!/bin/sh\nexec ${shellQuote(node)} ${shellQuote(script)} "$@"\n`, {
+  const variable = relay === undefined ? '' : `export ${RELAY_VARIABLE}=${shellQuote(relay)}\n`;
+  fs.writeFileSync(`${program}.new`, `#!/bin/sh\n${variable}exec ${shellQuote(node)} ${shellQuote(script)} "$@"\n`, {
     mode: 0o700,
   });
   fs.renameSync(`${program}.new`, program);

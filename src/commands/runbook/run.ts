@@ -12,6 +12,8 @@ import {
   pathWith,
   createRunbookReporter,
 } from '../../cli/runbook/interaction.ts';
+import { serveRelay } from '../../cli/sudo/relay.ts';
+import { operatorPassword } from '../../cli/sudo/source.ts';
 import { DeclinedError, EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { operatorName } from '../../engine/operations/steps/operator.ts';
@@ -92,6 +94,7 @@ recorded in the journal.`;
         'Write the values under "values", or set variables of these names',
       );
 
+    using relay = await serveRelay(operatorPassword());
     const journal = RunbookJournal.open(file, runbook);
     let failure: InspectorError | null = null;
     this.changing(again(events), () => ({ file: args.runbook, ...runbookReport(runbook, journal.events) }));
@@ -101,7 +104,7 @@ recorded in the journal.`;
         ...createRunbookReporter(runbook, this.globals.quiet, () => this.clearProgress()),
         journal,
         values,
-        env: { PATH: pathWith(toolProgram(this.config.root), journal.directory) },
+        env: { PATH: pathWith(toolProgram(this.config.root), journal.directory, relay?.socket) },
         directory,
         oneStep: flags.step === true,
         skip,

@@ -88,10 +88,34 @@ export function placeholder(name: string): Word {
   return unquoted(`<${name}>`);
 }
 
+/** The file with the password for sudo, and the profile that names it, if one does. */
+let sudoPasswordFile: { readonly path: string; readonly profile?: string } | null = null;
+
+/** From now on, each suggested command that may reach hosts names this file. */
+export function suggestSudoPasswordFile(file: typeof sudoPasswordFile): void {
+  sudoPasswordFile = file;
+}
+
+/** These commands find their hosts in a plan or a case. */
+const WITH_STORED_HOSTS =
+  /^(?:upgrade (?:run|abort|status)|runbook (?:run|render)|recover (?:run|apply|undo|status|verify|rehearse))/;
+/** `[label=][user@]host:path`, but neither a URL nor `host:port`. */
+const HOST_PATH = /^[^/:\s]+:(?!\/\/|\d+(?:,|$))/;
+
+export function withSudoPasswordFile(value: ToolCommand): ToolCommand {
+  const { id, args, flags } = value;
+  if (sudoPasswordFile === null || flags['help'] === true) return value;
+  if (sudoPasswordFile.profile !== undefined && flags['profile'] === sudoPasswordFile.profile) return value;
+  const isHosts = (word: Word | undefined): boolean =>
+    typeof word === 'string' && (word === '--host' || word === '--profile' || HOST_PATH.test(word));
+  const mayReachHosts = WITH_STORED_HOSTS.test(id) || [...args, ...flagWords(flags)].some(isHosts);
+  return mayReachHosts ? { ...value, flags: { ...flags, 'sudo-password-file': sudoPasswordFile.path } } : value;
+}
+
 /** The command as one line for any POSIX shell. */
 export function formatCommand(value: Command): string {
   if ('line' in value) return value.line;
-  return `${PROGRAM} ${formatArguments(value)}`;
+  return `${PROGRAM} ${formatArguments(withSudoPasswordFile(value))}`;
 }
 
 /** The part of a command after the name of the program. */

@@ -106,7 +106,7 @@ export interface ReachOptions {
 }
 
 export interface HostRunOptions {
-  /** Scripts run as root, through `sudo -n` unless the login is root. With this option they run as the login user. */
+  /** Scripts run as root, through sudo unless the login is root. With this option they run as the login user. */
   readonly asLoginUser?: boolean;
   readonly input?: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /**

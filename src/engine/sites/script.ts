@@ -9,8 +9,9 @@ import { UnreadableError, UsageError } from '../errors.ts';
 import { singleQuoted } from '../model/shell-quote.ts';
 import { HostError, type HostResult, type HostRunOptions } from './host.ts';
 
+export const RUN_LINE = 'LC_ALL=C; IFS= read -r line && eval "$line"';
 /** Runs the first line of its input. It has no character that csh or fish would read differently than sh. */
-export const LINE_RUNNER = `/bin/sh -c 'LC_ALL=C; IFS= read -r line && eval "$line"'`;
+export const LINE_RUNNER = `/bin/sh -c '${RUN_LINE}'`;
 
 /** Only a request without a streamed input ends with this code, so input that a script leaves unread is never run. */
 const AWAITS_NEXT = 75;
@@ -22,7 +23,12 @@ const REQUEST_LOOP =
   `if /bin/sh -c : 2>/dev/null; then while ${LINE_RUNNER}; [ $? = ${AWAITS_NEXT} ]; do :; done; ` +
   'else IFS= read -r line && eval "$line"; fi';
 
-const PRELUDE =
+/** The exit code of a shell that has not tried sudo, because of `mayYield`. */
+export const YIELDED = 76;
+/** These let PAM try even under `-n`, which counts as a failed login if a password is needed. */
+const YIELD = `case $(sudo -V </dev/null 2>&1) in sudo-rs*|'Sudo version 1.9.9'*) exit ${YIELDED} ;; esac; `;
+
+export const PRELUDE =
   'export LC_ALL=C PATH="${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; ' +
   `nl=$(printf '\\n.'); nl=\${nl%.}`;
 const MAX_STDOUT_BYTES = 1024 * 1024;
@@ -36,6 +42,12 @@ export interface ScriptCall extends HostRunOptions {
   readonly script: string;
   readonly args: readonly string[];
   readonly usesSudo?: boolean;
+  /** Whether sudo has already started the shell. See `openSudoShell`. */
+  readonly isElevated?: boolean;
+  /** Set while another session is finding out whether sudo needs a password. */
+  readonly mayYield?: boolean;
+  /** Is called when the script is known to have started. */
+  readonly onStart?: () => void;
   /** See `Host.guard`. */
   readonly guard?: string | null;
   /** The limit for the time until the script starts. */
@@ -89,8 +101,9 @@ function request(call: ScriptCall, id: string): string {
   const last = staysOpen ? `${line}; exit ${AWAITS_NEXT}\n` : `${line}\n`;
   if (call.isReused === true) return last;
   const lines = staysOpen ? `${REQUEST_LOOP}\n${last}` : last;
-  if (!usesSudo) return lines;
-  const elevate = `if [ "$(id -u)" = 0 ]; then exec ${LINE_RUNNER}; else sudo -n ${LINE_RUNNER}; fi`;
+  if (!usesSudo || call.isElevated === true) return lines;
+  const sudo = `${call.mayYield === true ? YIELD : ''}sudo -n ${LINE_RUNNER}`;
+  const elevate = `if [ "$(id -u)" = 0 ]; then exec ${LINE_RUNNER}; else ${sudo}; fi`;
   return `${PRELUDE}; ${markBoth('shell')}; ${elevate}\n${lines}`;
 }
 
@@ -140,7 +153,7 @@ export async function runScript(
 
   const id = randomBytes(12).toString('hex');
   const child = start();
-  const seen = { reached: 'nothing' as Unfinished['reached'], code: null as string | null, isLate: false };
+  const seen = { reached: reachedAtStart(call), code: null as string | null, isLate: false };
   let startError: NodeJS.ErrnoException | null = null;
   if (call.isReused !== true) catchErrors(child, (error) => (startError ??= error));
   let onClose!: (exitCode: number | null) => void;
@@ -184,6 +197,7 @@ export async function runScript(
         isInside = part === 'script';
         noise[name] = '';
         if (seen.reached !== 'script') seen.reached = part;
+        if (isInside) call.onStart?.();
       } else {
         if (name === 'stdout') seen.code = part;
         return;
@@ -233,6 +247,10 @@ export async function runScript(
   };
 }
 
+function reachedAtStart({ isElevated }: ScriptCall): Unfinished['reached'] {
+  return isElevated === true ? 'shell' : 'nothing';
+}
+
 /** A broken pipe needs no report of its own, because the last mark is then missing. */
 function catchErrors(child: ChildProcessWithoutNullStreams, onError: (error: Error) => void): void {
   child.on('error', onError);
@@ -267,7 +285,7 @@ function collector(maxBytes: number, onExcess?: () => void): { stream: Writable;
   return { stream, text: () => Buffer.concat(chunks).toString('utf8', 0, maxBytes) };
 }
 
-function tookTooLong(host: string, ms: number): HostError {
+export function tookTooLong(host: string, ms: number): HostError {
   return new HostError(
     host,
     'timeout',

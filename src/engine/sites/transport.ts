@@ -23,8 +23,11 @@ export interface Transport {
   lock(hosts: readonly Host[], holder: Holder, options: LockOptions): Promise<HostLock>;
   /** Where changes of these hosts are recorded, if the platform has one place for all of them. */
   record?(hosts: readonly Host[]): Promise<RecordPlace>;
-  /** The line that the operator types on this machine to run the shell command `line` on the target. */
-  formatCommand(target: string, line: string): string;
+  /**
+   * The line that the operator types on this machine to run the shell command `line` on the target.
+   * @param streams `piped` if its input or its output is data.
+   */
+  formatCommand(target: string, line: string, streams?: 'piped'): string;
 }
 
 /** The values of `--context`, `--kubeconfig` and `--helper-image`. */

@@ -75,8 +75,8 @@ export function splitSchemePlace(word: string): ReturnType<Transport['splitPlace
 }
 
 /** The command that the operator types on this machine to run `command` on a target. The empty one is this machine. */
-export function commandOn(target: string, command: Command): ShellCommand {
+export function commandOn(target: string, command: Command, streams?: 'piped'): ShellCommand {
   const line = formatCommand(command);
   if (target === '') return { line: withSudo(line) };
-  return { line: transportOf(target).formatCommand(target, line) };
+  return { line: transportOf(target).formatCommand(target, line, streams) };
 }

@@ -33,6 +33,8 @@ export interface BedOptions {
   /** An hour by default. */
   readonly lifeSeconds?: number;
   readonly isDetached?: boolean;
+  /** Returns `MachineOptions.executable`. */
+  readonly executable?: () => string;
   /** Changes the disk of a machine after the product has been installed, also at `wipe` and `reset`. */
   readonly customize?: (disk: Disk, n: number) => void;
 }
@@ -63,6 +65,7 @@ export async function startBed(options: BedOptions): Promise<Bed> {
     volumes,
     lifeSeconds,
     isDetached: options.isDetached ?? false,
+    executable: options.executable?.(),
   });
   const bed = new Bed(directory, options);
   try {

@@ -1,4 +1,4 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import type { Socket } from 'node:net';
 import path from 'node:path';
@@ -30,6 +30,8 @@ export interface MachineOptions {
   readonly lifeSeconds: number;
   /** Whether they outlive this process. */
   readonly isDetached: boolean;
+  /** The single executable. With it, the laptop has neither Node nor the work tree. */
+  readonly executable?: string | undefined;
 }
 
 export interface RunOptions {
@@ -140,7 +142,7 @@ export class Machines {
     disk.write('/etc/hosts', `127.0.0.1 localhost\n${names.join('')}`);
     disk.write('/etc/hostname', `${this.name(n)}\n`);
     const knownHost = (each: number): string => `${this.name(each)},${this.address(each)} ${this.keys(each).publicKey}`;
-    if (n === LAPTOP) installLaptopSystem(disk, this.keys(LAPTOP), this.hosts.map(knownHost));
+    if (n === LAPTOP) installLaptopSystem(disk, this.keys(LAPTOP), this.hosts.map(knownHost), this.options.executable);
     else installHostSystem(disk, this.keys(n), this.keys(LAPTOP));
     await install(disk);
 
@@ -239,6 +241,24 @@ export class Machines {
   traffic(n: number): { sent: number; received: number } {
     const fields = /eth0:\s*(.*)/.exec(readOrEmpty(`/proc/${this.pid(n)}/net/dev`))![1]!.split(/\s+/);
     return { received: Number(fields[0]), sent: Number(fields[8]) };
+  }
+
+  /**
+   * Returns the files that hold a text. It searches from outside all that a machine can write to: its root, its volumes,
+   * /run, /dev and the changes to /usr.
+   */
+  async findText(n: number, text: string): Promise<string[]> {
+    const mounts = (await this.root(n, 'cat /proc/mounts')).split('\n').map((line) => line.split(' '));
+    const places = mounts
+      .filter(([, , type = '', options]) => options?.startsWith('rw') && !/^(proc|cgroup2|devpts|overlay)$/.test(type))
+      .map(([, place]) => `${this.path(n, place!)}/`);
+    if (places.length < 4) throw new Error(`${this.name(n)} has only these places: ${places.join(' ')}`);
+    const search = ['-xdev', '-type', 'f', '-exec', 'grep', '-lsF', text, '{}', '+'];
+    // grep's exit code says that some files have no match.
+    const found = await new Promise<string>((resolve) =>
+      execFile('find', [...places, path.join(this.home(n), 'usr'), ...search], (_, names) => resolve(names)),
+    );
+    return found.split('\n').filter(Boolean);
   }
 
   /** Runs a script with `sh -e` as root at the console of a machine, and returns its output. @throws If it fails. */

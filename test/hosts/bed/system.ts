@@ -1,4 +1,5 @@
 // The operating system of a host and of the laptop, without any product.
+import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -6,6 +7,8 @@ import { ROOT } from '../../helpers/cli.ts';
 import { BOOT_DIRECTORY, type Disk } from './disk.ts';
 
 export const LOGIN_USER = 'ops';
+/** Where pam_faillock counts the failed passwords. */
+export const FAILURES_DIRECTORY = '/var/lib/faillock';
 export const LAPTOP_USER = { name: 'sre', id: 2002, home: '/home/sre' };
 
 /** The tool must do without these on a host. The scripts of tests find them in `CONSOLE_PATH`. */
@@ -93,8 +96,39 @@ export function installHostSystem(disk: Disk, hostKey: SshKeys, userKey: SshKeys
   }
 }
 
-/** @param knownHosts The lines of `known_hosts`. */
-export function installLaptopSystem(disk: Disk, userKey: SshKeys, knownHosts: readonly string[]): void {
+/** Gives the login user a password, which sudo then asks for. Three failures lock the account, as on hardened hosts. */
+export function requireSudoPassword(disk: Disk, password: string): void {
+  const hash = execFileSync('openssl', ['passwd', '-6', '-stdin'], { input: `${password}\n`, encoding: 'utf8' }).trim();
+  const shadow = fs.readFileSync(disk.pathOf('/etc/shadow'), 'utf8');
+  disk.write(
+    '/etc/shadow',
+    shadow.replace(`${LOGIN_USER}:*:`, () => `${LOGIN_USER}:${hash}:`),
+    { mode: 0o600 },
+  );
+  disk.write(`/etc/sudoers.d/${LOGIN_USER}`, `${LOGIN_USER} ALL=(ALL:ALL) ALL\n`, { mode: 0o440 });
+  disk.mkdir(FAILURES_DIRECTORY);
+  const tally = (step: string): string => `pam_faillock.so ${step} deny=3 dir=${FAILURES_DIRECTORY}`;
+  const rules = [
+    `auth requisite ${tally('preauth')}`,
+    'auth [success=1 default=bad] pam_unix.so',
+    `auth [default=die] ${tally('authfail')}`,
+    `auth sufficient ${tally('authsucc')}`,
+    'account required pam_unix.so',
+    'session required pam_unix.so',
+  ];
+  disk.write('/etc/pam.d/sudo', `${rules.join('\n')}\n`);
+}
+
+/**
+ * @param knownHosts The lines of `known_hosts`.
+ * @param executable See `MachineOptions`.
+ */
+export function installLaptopSystem(
+  disk: Disk,
+  userKey: SshKeys,
+  knownHosts: readonly string[],
+  executable?: string,
+): void {
   const { name: owner, id, home } = LAPTOP_USER;
   disk.removePrograms(SERVER_PROGRAMS);
   disk.addUser(owner, id, home, '/bin/bash');
@@ -103,7 +137,9 @@ export function installLaptopSystem(disk: Disk, userKey: SshKeys, knownHosts: re
   disk.write(`${home}/.ssh/known_hosts`, knownHosts.join(''), { owner });
   disk.write(`${home}/.ssh/config`, `Host *\n  User ${LOGIN_USER}\n`, { owner });
   disk.write('/bed/init', `#!/bin/sh\n: >/run/booted\n${IDLE}`, { mode: 0o755 });
-  installTool(disk, ROOT);
+  if (executable === undefined) return installTool(disk, ROOT);
+  disk.removePrograms(['node', 'nodejs', 'npm', 'npx', 'corepack']);
+  disk.share(executable, '/usr/local/bin/raft-inspector');
 }
 
 /** Installs Node and `raft-inspector`. The latter is the work tree, read-only at `directory`. */

@@ -84,5 +84,5 @@ export interface CommandTable<Arg> {
 }
 
 export type Topic = 'bench' | 'drill' | 'inspect' | 'kv' | 'lab' | 'leader' | 'member' | 'node' | 'recover' | 'runbook' | 'snapshot' | 'upgrade';
-export type GlobalSwitch = 'help' | 'json' | 'no-color' | 'quiet' | 'verbose' | 'yes' | 'no-wait';
-export type GlobalOption = 'format' | 'override' | 'timeout' | 'redact' | 'log-file';
+export type GlobalSwitch = 'help' | 'json' | 'no-color' | 'quiet' | 'verbose' | 'yes' | 'no-wait' | 'ask-sudo-password';
+export type GlobalOption = 'format' | 'override' | 'timeout' | 'redact' | 'log-file' | 'sudo-password-file';

@@ -26,11 +26,11 @@ export const containersOver = (remote: Transport): Transport => ({
     if (local.length === hosts.length) return lockWithHelpers(local, holder);
     throw new UsageError('some containers are on this machine, and some on others', 'Name all machines with --host');
   },
-  formatCommand(target, line) {
+  formatCommand(target, line, streams) {
     const { machine, container } = parseTarget(target);
     return machine === null
       ? `docker exec ${container} sh -c ${shellQuote(line)}`
-      : remote.formatCommand(machine, line);
+      : remote.formatCommand(machine, line, streams);
   },
 });
 

@@ -6,6 +6,7 @@ import { Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { InspectorError, PermissionError, UnreadableError, UsageError } from '../../errors.ts';
 import { type Host, HostError, type HostResult } from '../host.ts';
+import { sudoPasswords } from '../sudo-password.ts';
 import { openHost, transportOf } from '../transports.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { cannotWrite } from '../../system/new-file.ts';
@@ -87,10 +88,7 @@ async function asUserThenRoot<End extends HostResult>(
     new PermissionError(shown(place), 'another user', `the login user may not ${verb} it, and ${why}`, hint);
   const second = await attempt(false).catch((error: unknown) => {
     if (!(error instanceof HostError) || error.fault !== 'sudo') throw error;
-    throw denied(
-      error.message,
-      `Allow sudo without a password there, or connect as a user who may ${verb} it: ${asRoot}`,
-    );
+    throw denied(error.message, `${error.hint}\nOr connect as a user who may ${verb} it: ${asRoot}`);
   });
   if (!DENIED.test(second.stderr)) return second;
   throw denied(`neither may root (${complaint(second)})`, 'Check the permissions on that host');
@@ -159,6 +157,7 @@ async function download(
   const host = hostOf(place);
   const stop = new AbortController();
   const idle = setTimeout(() => {
+    if (sudoPasswords().isAwaited) return void idle.refresh();
     const message = `${host.name} sent nothing for ${IDLE_MS / 1000} s`;
     stop.abort(new HostError(host.name, 'timeout', message, 'Check its disks and the network'));
   }, IDLE_MS);

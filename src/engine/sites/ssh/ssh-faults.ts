@@ -73,10 +73,16 @@ function dropped(name: string): Explanation {
   return ['dropped', `the connection to ${name} was lost`, 'Check the network, and run the same command again'];
 }
 
+/** Whether `sudo -n` has ended for lack of a password. It runs in the C locale. The words of sudo-rs depend on PAM's settings. */
+export function lacksPassword({ reached, words, exitCode }: Unfinished): boolean {
+  const lack = /password is required|authentication is required|PAM error: (?:Authentication|Conversation)/;
+  return reached === 'shell' && exitCode === 1 && lack.test(words);
+}
+
 function sudoFault(name: string, target: string, end: Unfinished): Explanation {
   const { words, exitCode, isLate } = end;
   const check = `Check with: ssh ${shellQuote(target)} sudo -n /bin/sh -c true`;
-  const allow = `Log in as root, or allow the user with "<user> ALL=(ALL) NOPASSWD: ALL" in its sudoers. ${check}`;
+  const allow = `Log in as root, or allow the user with "<user> ALL=(ALL) ALL" in its sudoers. Check with: ssh -t ${shellQuote(target)} sudo /bin/sh -c true`;
   if (end.mayNotExecute === true)
     return [
       'sudo',
@@ -93,8 +99,6 @@ function sudoFault(name: string, target: string, end: Unfinished): Explanation {
       `sudo on ${name} requires a terminal`,
       `Add "Defaults:<user> !requiretty" to its sudoers, or log in as root. ${check}`,
     ];
-  if (/password is required|authentication is required/.test(words))
-    return ['sudo', `sudo on ${name} asks for a password`, allow];
   return ['sudo', `sudo on ${name} refuses to run a shell${quoted(lastLine(words))}`, allow];
 }
 
@@ -247,7 +251,7 @@ function networkFault(attempt: Attempt): Explanation {
   return ['dropped', `the connection to ${name} failed${quoted(lastLine(words))}`, check];
 }
 
-function lastLine(words: string, pattern = /\S/): string {
+export function lastLine(words: string, pattern = /\S/): string {
   return printable((words.split(/[\r\n]+/).findLast((line) => pattern.test(line)) ?? '').trim()).slice(0, 200);
 }
 

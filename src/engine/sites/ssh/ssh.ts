@@ -22,6 +22,8 @@ import {
   wasTurnedAway,
 } from './ssh-faults.ts';
 import { borrowingArgs, parseRoute, patientSeconds } from './ssh-route.ts';
+import { sudoPasswords } from '../sudo-password.ts';
+import { type SessionEnd, SudoSessions } from './sudo-sessions.ts';
 import { newSocketPath, tether } from '../tether.ts';
 import type { Transport } from '../transport.ts';
 import { tryConnection } from '../try-connection.ts';
@@ -75,10 +77,12 @@ export const SSH: Transport = {
   open: sshHost,
   splitPlace: () => null,
   lock: lockWithScripts,
-  formatCommand(target, line) {
+  formatCommand(target, line, streams) {
     // The shell of the host reads the line again.
     const remote = target.startsWith('root@') ? line : withSudo(line);
-    return `ssh ${shellQuote(target)} ${/^[\w -]+$/.test(remote) ? remote : shellQuote(remote)}`;
+    // sudo needs a terminal to ask on, but a terminal would alter the data in a pipe.
+    const needsTerminal = streams !== 'piped' && sudoPasswords().isAskedBy(target.replaceAll(/[[\]]/g, ''));
+    return `ssh ${needsTerminal ? '-t ' : ''}${shellQuote(target)} ${/^[\w -]+$/.test(remote) ? remote : shellQuote(remote)}`;
   },
 };
 
@@ -132,12 +136,15 @@ class SshClient {
   private readonly spares = new Map<string, ChildProcessWithoutNullStreams>();
   private readonly idle = new IdleShells();
   private readonly sessions = new SessionLimit();
+  private readonly sudo: SudoSessions;
   private closings = 0;
 
   constructor(
     private readonly name: string,
     private readonly destination: string,
-  ) {}
+  ) {
+    this.sudo = new SudoSessions({ name, destination });
+  }
 
   private get startMs(): number {
     return this.connectSeconds * 1000 + LOGIN_MS;
@@ -175,14 +182,16 @@ class SshClient {
     }
   }
 
-  /** Repeats a call only if sshd has refused its session, so that the script cannot have started. */
+  /** Repeats a call only if sshd has refused its session or sudo has held it back, so that the script cannot have started. */
   private async runWithinLimit(link: Link, call: SshCall): Promise<HostResult | Unfinished> {
     const { closings, sessions } = this;
     const streams = new CallStreams(call);
     try {
       for (let attempt = 1; ; attempt += 1) {
         const wasLowered = sessions.isLowered;
-        const end = await this.runInShell(link, { ...call, ...streams.begin() });
+        let end: SessionEnd;
+        do end = await this.runInShell(link, { ...call, ...streams.begin() }, closings);
+        while ('isToBeRepeated' in end && streams.canRepeat);
         if ('code' in end || !wasRefusedSession(end) || !streams.canRepeat) {
           sessions.noteGranted();
           await streams.finish();
@@ -218,18 +227,22 @@ class SshClient {
     this.idle.trim(0);
   }
 
-  private async runInShell(link: Link, call: SshCall): Promise<HostResult | Unfinished> {
+  private async runInShell(link: Link, call: SshCall, closings: number): Promise<SessionEnd> {
     if (this.idle.isStale) await this.testIdleShell(call);
     // A call that is refused later would leave its shell open, and without an owner.
     checkCall(this.name, call);
     const open = this.idle.take(call.usesSudo);
     // An idle shell counts as a session too.
     if (open === null) this.idle.trim(this.sessions.spare);
-    return runScript(this.name, () => open ?? this.start(link.args, LINE_RUNNER), {
-      ...call,
-      isReused: open !== null,
-      keep: (child) => this.idle.keep(child, call.usesSudo),
-    });
+    const keep = (child: ChildProcessWithoutNullStreams): void => this.idle.keep(child, call.usesSudo);
+    if (open !== null) return runScript(this.name, () => open, { ...call, isReused: true, keep });
+    if (!call.usesSudo) return runScript(this.name, () => this.start(link.args, LINE_RUNNER), { ...call, keep });
+    const start = (): ChildProcessWithoutNullStreams => {
+      // The call may have waited for the password.
+      if (this.closings === closings) return this.start(link.args, LINE_RUNNER);
+      throw new HostError(this.name, 'dropped', `the connection to ${this.name} was closed`, 'Run the command again');
+    };
+    return this.sudo.run(start, { ...call, keep });
   }
 
   async forward(address: string): Promise<string> {

@@ -25,6 +25,7 @@ const PROFILE = z.strictObject({
   'tls-server-name': z.string().optional(),
   'token-file': z.string().optional(),
   host: texts.optional(),
+  'sudo-password-file': z.string().optional(),
   container: texts.optional(),
   statefulset: z.string().optional(),
   context: z.string().optional(),
@@ -92,6 +93,7 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
     cert: at(cert),
     key: at(key),
     'token-file': at(tokenFile),
+    'sudo-password-file': at(profile['sudo-password-file']),
     kubeconfig: at(profile.kubeconfig),
     localFrom: at(profile.from),
   };

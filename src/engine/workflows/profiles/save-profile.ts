@@ -28,7 +28,7 @@ const VALUES = [
   'region',
   'tls-server-name',
 ] as const;
-const LOCAL_FILES = ['cacert', 'cert', 'key', 'token-file', 'kubeconfig'] as const;
+const LOCAL_FILES = ['cacert', 'cert', 'key', 'token-file', 'sudo-password-file', 'kubeconfig'] as const;
 
 /**
  * Adds a profile to the configuration file, and returns that file. The text that is already there stays as it is.

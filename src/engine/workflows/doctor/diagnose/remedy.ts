@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { sudoPasswords } from '../../../sites/sudo-password.ts';
 import { commandOn } from '../../../sites/transports.ts';
 import { STOPPED } from '../../../model/causes.ts';
 import { type Command, shellCommand } from '../../../model/command.ts';
@@ -33,9 +34,17 @@ export function remedyCommand(
   }
   if (site.unit === null) return null;
   const file = dropInPath(site.unit, cause);
-  const write = `${shellCommand('printf', '%s\\n', '[Service]', ...remedy.unitLines).line} | ${on(site, 'tee', file)}`;
-  const steps = [on(site, 'mkdir', '-p', path.posix.dirname(file)), write, on(site, 'systemctl', 'daemon-reload')];
-  return { line: steps.join(' && ') };
+  const print = shellCommand('printf', '%s\\n', '[Service]', ...remedy.unitLines).line;
+  const steps = (run: (...words: string[]) => string): string =>
+    [
+      run('mkdir', '-p', path.posix.dirname(file)),
+      `${print} | ${run('tee', file)}`,
+      run('systemctl', 'daemon-reload'),
+    ].join(' && ');
+  // sudo cannot ask for its password in a pipe, so the pipe moves to the host.
+  if (sudoPasswords().isAskedBy(site.target))
+    return commandOn(site.target, { line: steps((...words) => shellCommand(...words).line) });
+  return { line: steps((...words) => on(site, ...words)) };
 }
 
 /** A start is printed only if `recover run` would do nothing else to that server. */
@@ -72,5 +81,5 @@ function copyFiles(files: readonly string[], from: RepairSite, to: RepairSite): 
 }
 
 function on({ target }: RepairSite, ...words: string[]): string {
-  return commandOn(target, shellCommand(...words)).line;
+  return commandOn(target, shellCommand(...words), 'piped').line;
 }

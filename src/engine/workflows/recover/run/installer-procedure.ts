@@ -70,13 +70,13 @@ function memberOn({ server }: SurveyedHost): InstalledMember {
 
 function on({ name, target }: SurveyedHost, ...steps: readonly InstallerStep[]): Step[] {
   return steps.map(({ text, command, input }) => {
-    const line = command === null ? null : commandOn(target, command).line;
+    const line = command === null ? null : commandOn(target, command, input && 'piped').line;
     if (line === null || input === undefined) return { host: name, text, command: line };
     if ('line' in input) return { host: name, text, command: `${shellCommand('echo', input.line).line} | ${line}` };
     const piped =
       input.target === null
         ? `${line} < ${shellCommand(input.file).line}`
-        : `${commandOn(input.target, shellCommand('cat', input.file)).line} | ${line}`;
+        : `${commandOn(input.target, shellCommand('cat', input.file), 'piped').line} | ${line}`;
     return { host: name, text, command: piped };
   });
 }

@@ -1,0 +1,175 @@
+// Decides when a host may be given the password for sudo. Hosts often share their accounts, and a few failures lock
+// one, so the password is tried on one host at a time, and a refusal ends the tries.
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
+import { InspectorError } from '../errors.ts';
+import { unlessFailed } from '../live/failures.ts';
+import { HostError } from './host.ts';
+import type { Unfinished } from './script.ts';
+
+/** For this long after a host has accepted the password, its sessions do not wait for each other. */
+const TRUSTED_MS = 60_000;
+
+export interface SudoPassword {
+  readonly text: string;
+  /** Changes when the operator supplies the password anew, which allows another try. */
+  readonly edition: string;
+  /** What to do after a refusal, as a sentence. */
+  readonly remedy: string;
+}
+
+export interface SudoPasswordSource {
+  /**
+   * Is called for each new shell of root, and asks the operator at most once. Returns null if there is no password.
+   * @param host The one whose sudo has asked for it. With null, the operator is not asked.
+   * @throws {InspectorError} If it cannot be read.
+   */
+  read(host: string | null): Promise<SudoPassword | null>;
+  noteRefusal?(host: string): Promise<void>;
+}
+
+export type SudoOutcome =
+  /** The shell waits for its first line, as `LINE_RUNNER` does. */
+  | { readonly kind: 'opened'; readonly shell: ChildProcessWithoutNullStreams; readonly wasAsked: boolean }
+  /** sudo has got the password, and has asked again or ended. `words` is its last line if it ended. */
+  | { readonly kind: 'refused'; readonly words: string }
+  /** Nothing was learned about the password. */
+  | { readonly kind: 'failed'; readonly end: Unfinished };
+
+/** A user on a host. */
+export interface Login {
+  readonly name: string;
+  readonly destination: string;
+}
+
+/** What the hosts have said about one edition of the password. */
+interface Verdicts {
+  readonly password: SudoPassword;
+  /** By destination. */
+  readonly acceptedAt: Map<string, number>;
+  refusal: { readonly by: Login; readonly words: string } | null;
+}
+
+class SudoPasswords {
+  /** Whether sudo has asked for a password, by destination. */
+  private readonly asks = new Map<string, boolean>();
+  private verdicts: Verdicts | null = null;
+  private trial: Promise<unknown> | null = null;
+  private readers = 0;
+
+  constructor(private readonly source: SudoPasswordSource | null) {}
+
+  /** Whether the operator may be typing the password. That time is no silence of a host. */
+  get isAwaited(): boolean {
+    return this.readers > 0;
+  }
+
+  isAskedBy(destination: string): boolean {
+    return this.asks.get(destination) === true;
+  }
+
+  /**
+   * Whether a new shell is opened with `use`, and not with `sudo -n`. A password that is at hand spares the host that
+   * attempt, which sudo-rs counts as a failed login.
+   */
+  async isOfferedTo(destination: string): Promise<boolean> {
+    if (this.source === null || this.asks.get(destination) === false) return false;
+    return (await unlessFailed(this.source.read(null))) !== null;
+  }
+
+  /**
+   * Gets the password after `sudo -n` has failed for lack of one.
+   * @throws {HostError} `sudo`, if there is none.
+   */
+  async prepare(login: Login): Promise<void> {
+    this.asks.set(login.destination, true);
+    await this.read(login);
+  }
+
+  /** @throws {HostError} `sudo`, if this host refuses the password, or another has. */
+  async use(
+    login: Login,
+    open: (password: string) => Promise<SudoOutcome>,
+  ): Promise<Exclude<SudoOutcome, { kind: 'refused' }>> {
+    const verdicts = await this.read(login);
+    for (;;) {
+      this.checkMayTry(login, verdicts);
+      const acceptedAt = verdicts.acceptedAt.get(login.destination) ?? -Infinity;
+      if (performance.now() - acceptedAt < TRUSTED_MS) return this.attempt(login, verdicts, open);
+      if (this.trial === null) break;
+      await this.trial;
+    }
+    const attempt = this.attempt(login, verdicts, open);
+    this.trial = attempt.catch(() => undefined).then(() => (this.trial = null));
+    return attempt;
+  }
+
+  private async attempt(login: Login, verdicts: Verdicts, open: (password: string) => Promise<SudoOutcome>) {
+    const { password, acceptedAt } = verdicts;
+    const outcome = await open(password.text);
+    if (outcome.kind === 'failed') return outcome;
+    if (outcome.kind === 'opened') {
+      this.asks.set(login.destination, outcome.wasAsked);
+      if (outcome.wasAsked && (verdicts.refusal === null || acceptedAt.has(login.destination)))
+        acceptedAt.set(login.destination, performance.now());
+      return outcome;
+    }
+    // A password that was right here has been changed, and probably on the other hosts too.
+    if (acceptedAt.has(login.destination)) acceptedAt.clear();
+    verdicts.refusal = { by: login, words: outcome.words };
+    await this.source?.noteRefusal?.(login.name);
+    throw passwordRefused(login.name, outcome.words, password.remedy);
+  }
+
+  /** After a refusal, only the hosts that have accepted the password still get it. */
+  private checkMayTry({ name, destination }: Login, { password, acceptedAt, refusal }: Verdicts): void {
+    if (refusal === null || acceptedAt.has(destination)) return;
+    if (refusal.by.destination === destination) throw passwordRefused(name, refusal.words, password.remedy);
+    const message = `the password for sudo was not tried on ${name}, because ${refusal.by.name} has refused it`;
+    throw new HostError(name, 'sudo', message, password.remedy);
+  }
+
+  private async read({ name }: Login): Promise<Verdicts> {
+    this.readers += 1;
+    try {
+      const password = (await this.source?.read(name)) ?? null;
+      if (password === null) throw passwordWanted(name);
+      const known = this.verdicts?.password;
+      if (this.verdicts === null || known?.text !== password.text || known.edition !== password.edition)
+        this.verdicts = { password, acceptedAt: new Map(), refusal: null };
+      return this.verdicts;
+    } catch (cause) {
+      if (!(cause instanceof InspectorError) || cause instanceof HostError) throw cause;
+      const message = `sudo on ${name} asks for a password, and none can be used: ${cause.message}`;
+      throw new HostError(name, 'sudo', message, cause.hint);
+    } finally {
+      this.readers -= 1;
+    }
+  }
+}
+
+function passwordWanted(name: string): HostError {
+  const hint = 'Give it with --sudo-password-file <file>, or run the command on a terminal';
+  return new HostError(name, 'sudo', `sudo on ${name} asks for a password`, hint);
+}
+
+function passwordRefused(name: string, words: string, remedy: string): HostError {
+  if (words === '') return new HostError(name, 'sudo', `sudo on ${name} does not accept the password`, remedy);
+  const message = `sudo on ${name} was given the password, and refuses to run a shell (${words.replace(/\.$/, '')})`;
+  return new HostError(
+    name,
+    'sudo',
+    message,
+    `The user needs a rule such as "<user> ALL=(ALL) ALL" in its sudoers. ${remedy}`,
+  );
+}
+
+let current = new SudoPasswords(null);
+
+/** One password serves all hosts of this process, however they were named. */
+export function sudoPasswords(): SudoPasswords {
+  return current;
+}
+
+export function setSudoPasswordSource(source: SudoPasswordSource | null): void {
+  current = new SudoPasswords(source);
+}
