@@ -114,9 +114,18 @@ describe('the containers of compose files', function () {
     skipWithout(this, 'missing' in program ? program.missing : null);
     await machine().engine('network', 'create', 'quiet');
     const names = ['consul1', 'consul2', 'consul3'];
-    const agent = 'consul agent -server -bootstrap-expect=3 -retry-join=consul1 -data-dir=/data'.split(' ');
+    const agent = 'consul agent -server -bootstrap-expect=3 -retry-join=consul2-alias -data-dir=/data'.split(' ');
     const quick = '-hcl=disable_update_check=true performance { raft_multiplier=1 }';
-    for (const name of names) await run(name, '--network=quiet', volume('/data'), IMAGES.consul, ...agent, quick);
+    for (const name of names)
+      await run(
+        name,
+        '--network=quiet',
+        `--network-alias=${name}-alias`,
+        volume('/data'),
+        IMAGES.consul,
+        ...agent,
+        quick,
+      );
     const kv = (name: string, ...words: string[]) => machine().engine('exec', name, 'consul', 'kv', ...words);
     await waitFor('a write', () => kv('consul2', 'put', 'a', 'kept'), 90_000, 1000);
     await waitFor('its copy', () => kv('consul2', 'get', '-stale', 'a'));

@@ -21,7 +21,7 @@ const LOOPBACK = ['localhost', '127.0.0.1', '::1'];
 
 /** The cluster that a server is started for. */
 export interface OwnCluster {
-  /** The servers on the named hosts. Calls that pass the same array share one reading of their addresses. */
+  /** The servers on the named hosts. Calls that pass the same array share one reading of the addresses of machines. */
   readonly hosts: readonly HostServer[];
   /** Its members, if it serves. */
   readonly list?: MemberList | undefined;
@@ -112,7 +112,9 @@ const ipsOfHosts = new WeakMap<readonly HostServer[], Promise<string[][]>>();
 function readIps(hosts: readonly HostServer[]): Promise<string[][]> {
   const read = async ({ host }: HostServer): Promise<string[]> =>
     (await unlessFailed(readNetwork(host, [])))?.own ?? [];
-  const ips = ipsOfHosts.get(hosts) ?? Promise.all(hosts.map(read));
+  // A container may have got another address at a start since the last reading.
+  const areLasting = hosts.every(({ host }) => host.abilities.showsMachine);
+  const ips = (areLasting ? ipsOfHosts.get(hosts) : undefined) ?? Promise.all(hosts.map(read));
   ipsOfHosts.set(hosts, ips);
   return ips;
 }
