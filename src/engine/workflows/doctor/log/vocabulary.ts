@@ -80,7 +80,7 @@ export class Vocabulary {
     let best: Extract<Entry, { kind: 'message' }> | undefined;
     let aboutPeer: Entry | undefined;
     let isFatal = level === 'fatal';
-    let isOfClient = false;
+    const isOfClient = found.some(({ kind }) => kind === 'client');
     const events: LogEvent[] = [];
     const clues = found.filter(({ kind }) => kind === 'clue').map((entry) => entry.text);
     for (const entry of found)
@@ -92,7 +92,7 @@ export class Vocabulary {
         if (best === undefined || entry.specificity > best.specificity) best = entry;
         if (entry.message.topic === 'peer' && entry.rules !== null) aboutPeer = entry;
         if (isFallback(entry.message)) isFatal = true;
-      } else if (entry.kind === 'client') isOfClient = true;
+      }
     // The record that ends an alarm also names it.
     if (events.includes('disarmed')) best = undefined;
     const message = best?.message ?? (isFatal ? UNEXPLAINED_END : null);
