@@ -1,4 +1,4 @@
-import { constants } from 'node:fs';
+import { constants, write } from 'node:fs';
 import { lstat, mkdir, open, readdir, realpath, rename, unlink, type FileHandle } from 'node:fs/promises';
 import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
@@ -104,6 +104,8 @@ class NodeDiskFile implements DiskFile {
   private unflushedBytes = 0;
   /** A failed flush stays here for `sync` to report, because the operating system reports it only once. */
   private flushing: Promise<void> | null = null;
+  private writesRunning = 0;
+  private readonly afterWrites: (() => void)[] = [];
 
   constructor(
     private readonly handle: FileHandle,
@@ -124,8 +126,7 @@ class NodeDiskFile implements DiskFile {
   /** Continues after a short write. If an error caused it, the next call reports that error. */
   async write(position: number, bytes: Uint8Array): Promise<void> {
     let done = 0;
-    while (done < bytes.length)
-      done += (await this.handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
+    while (done < bytes.length) done += await this.writeSome(position + done, bytes, done);
     this.unflushedBytes += done;
     if (this.mode === 'in-place' || this.unflushedBytes < FLUSH_BYTES || this.flushing !== null) return;
     this.unflushedBytes = 0;
@@ -148,7 +149,24 @@ class NodeDiskFile implements DiskFile {
 
   async close(): Promise<void> {
     await this.flushing?.catch(() => undefined);
+    // The handle does not know of these writes. Its descriptor must not go to another file while one is queued.
+    while (this.writesRunning > 0) await new Promise<void>((resolve) => void this.afterWrites.push(resolve));
     await this.handle.close();
+  }
+
+  /** Returns the number of bytes written. The handle's own `write` allocates two arrays of statistics for each call. */
+  private writeSome(position: number, bytes: Uint8Array, from: number): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const { fd } = this.handle;
+      if (fd < 0) return reject(Object.assign(new Error('file closed'), { code: 'EBADF' }));
+      write(fd, bytes, from, bytes.length - from, position, (error, written) => {
+        this.writesRunning -= 1;
+        if (error === null) resolve(written);
+        else reject(error);
+        if (this.writesRunning === 0) while (this.afterWrites.length > 0) this.afterWrites.pop()?.();
+      });
+      this.writesRunning += 1;
+    });
   }
 }
 

@@ -1,5 +1,6 @@
 import { CallError } from '../../model/calls.ts';
 import { LIMITS } from '../adapters/grpc/limits.ts';
+import { startTimer } from '../adapters/lazy-timer.ts';
 
 /** The clock and the random source, which tests replace. */
 export interface Pace {
@@ -144,8 +145,8 @@ export const realTiming: Timing = {
   sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
   deadline: (ms) => Date.now() + ms,
   after: (ms, run) => {
-    const timer = setTimeout(run, ms);
-    return () => clearTimeout(timer);
+    const timer = startTimer(ms, run);
+    return () => timer.cancel();
   },
   every: (ms, run) => {
     const timer = setInterval(run, ms);

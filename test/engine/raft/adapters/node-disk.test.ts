@@ -46,6 +46,24 @@ describe('node disk', () => {
     assert.equal(await fs.readFile(path.join(root, 'd/f'), 'utf8'), 'x');
   });
 
+  it('closes a file only after its writes, and refuses later ones', async () => {
+    const file = await new NodeDisk(root).open('d/f', 'create');
+    const places = Array.from({ length: 64 }, (_, at) => at);
+    let done = 0;
+    const writes = places.map((at) => file.write(at, Uint8Array.of(at)).then(() => (done += 1)));
+    await file.close();
+    assert.equal(done, writes.length);
+    assert.deepEqual([...(await fs.readFile(path.join(root, 'd/f')))], places);
+    await assert.rejects(file.write(0, Uint8Array.of(1)), { code: 'EBADF' });
+  });
+
+  it('reports a write that the system refuses', async () => {
+    await fs.writeFile(path.join(root, 'd/f'), 'x');
+    const file = await new NodeDisk(root).open('d/f', 'read');
+    await assert.rejects(file.write(0, Uint8Array.of(1)), { code: 'EBADF', syscall: 'write' });
+    await file.close();
+  });
+
   it('refuses what is no regular file, without waiting for it', async () => {
     assert.equal(spawnSync('mkfifo', [path.join(root, 'd/pipe')]).status, 0);
     await assert.rejects(new NodeDisk(root).open('d/pipe', 'read'), { rule: 'not-a-file' });

@@ -109,10 +109,15 @@ export class CallStream<Call extends { id: number; deadlineMs: number }, Done ex
     this.answer({ id: call.id, outcome });
   }
 
-  /** The library sends one message a turn: outcomes of the same turn travel together. */
+  /**
+   * The library sends one message a turn, so outcomes that would wait for it travel together. On an idle stream they
+   * leave in this turn: HTTP/2 writes before `setImmediate` runs.
+   */
   private answer(outcome: Outcome<Done>): void {
     this.answers.push(outcome);
-    if (this.answers.length === 1 && !this.isStuck) setImmediate(() => this.flush());
+    if (this.answers.length > 1 || this.isStuck) return;
+    if (this.call.writableLength === 0) process.nextTick(() => this.flush());
+    else setImmediate(() => this.flush());
   }
 
   private flush(): void {
