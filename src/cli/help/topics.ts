@@ -110,7 +110,7 @@ their settings. With --endpoint, it uses only their API. Separate several hosts,
 The default endpoints come from RAFT_INSPECTOR_ENDPOINTS, ETCDCTL_ENDPOINTS, CONSUL_HTTP_ADDR, NOMAD_ADDR, BAO_ADDR or
 VAULT_ADDR. Certificates and tokens are also taken from the variables of the product's own client.
 
-If sudo on the hosts wants a password, it is asked for once. Without a terminal, name a file that holds it with
+If sudo on the hosts requires a password, the tool prompts for it once. Without a terminal, supply it in a file with
 --sudo-password-file or RAFT_INSPECTOR_SUDO_PASSWORD_FILE.
 
 A profile stores these flags in ~/.config/raft-inspector/config.yaml. Select it with --profile or

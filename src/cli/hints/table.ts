@@ -374,7 +374,7 @@ export const FLAG_HABITS: readonly FlagHabit[] = [
   option('sudo-password, sudo-pass, become-password, become-pass', {
     to: ['sudo-password-file'],
     action: 'secret',
-    note: 'Others can read a command line. Put the password into a file, or leave the flag out to be asked for it',
+    note: 'Other users can see your command line. Put the password in a file, or omit the flag and type it at the prompt',
   }),
   toggle('sudo, become', { to: ['host'], action: 'drop', note: 'On hosts, sudo is used without a flag' }),
   // Output.

@@ -78,7 +78,7 @@ export async function askOperator(question: string): Promise<string | null> {
  * A PATH on which `raft-inspector` is this very program: the one that wrote the journal runs the steps too. It is
  * replaced as a whole: a command of an earlier run may start it at this moment, and half of it would do nothing and
  * exit with 0.
- * @param relay The socket at which it gets the password for sudo. The other commands of a step are not told of that.
+ * @param relay The socket from which it reads the sudo password. The step's other commands do not get its path.
  */
 export function pathWith([node, script]: readonly [string, string], directory: string, relay?: string): string {
   const before = process.env['PATH'] ?? '/usr/bin:/bin';

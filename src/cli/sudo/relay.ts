@@ -22,7 +22,7 @@ export interface Relay extends Disposable {
   readonly socket: string;
 }
 
-/** Returns null if there is no place for a socket. */
+/** Returns null if no directory is suitable for the socket. */
 export async function serveRelay(source: SudoPasswordSource): Promise<Relay | null> {
   const socket = newSocketPath();
   if (socket === null) return null;

@@ -69,7 +69,8 @@ function takeVariable(name: string): string | undefined {
 
 /**
  * Tells the engine where to get the password. What a flag names is read at once, and the rest when a sudo asks.
- * @throws {UnreadableError} If the file of the flag is unusable. @throws {UsageError} If there is no terminal to ask on.
+ * @throws {UnreadableError} If the password file is unusable.
+ * @throws {UsageError} If a prompt is requested without a terminal.
  */
 export async function chooseSudoPassword(flags: SudoFlagValues, clearScreen: () => void): Promise<void> {
   const [ofEnvironment, socket] = [takeVariable(FILE_VARIABLE), takeVariable(RELAY_VARIABLE)];

@@ -9,8 +9,8 @@ import { findBasis } from './basis.ts';
 import { Recorder } from './recorder.ts';
 
 /**
- * Records a finished restore of a whole backup. Any other end may be that of the hosts, and is not recorded.
- * @returns What says that the repository could not be written.
+ * Records a finished restore of a whole backup. A failure may be the fault of the hosts, so it is not recorded.
+ * @returns A warning if the repository could not be written.
  */
 export async function recordRestore(
   store: ObjectStore,
