@@ -392,7 +392,7 @@ describe('architecture', () => {
   });
 
   it('asks a host for its abilities, and not whether it is a container', () => {
-    const asks = /\bhost\??\.container\b|\{ container(?:, \w+)* \}(?: = host\b|: Host\b|\) =>)/;
+    const asks = /\bhost\??\.container\b|\{ container(?:, \w+)* \}(?: = host\b|: Host\b|\) =>)|instanceof \w+Host\b/;
     const wrong = all.filter(({ file, text }) => !file.startsWith('engine/sites/') && asks.test(text));
     assert.deepEqual(
       wrong.map(({ file }) => file),

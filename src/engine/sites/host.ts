@@ -1,5 +1,6 @@
 import type { Writable } from 'node:stream';
 import { type InspectorError, type InspectorErrorOptions, UnreachableError } from '../errors.ts';
+import type { ShellCommand } from '../model/command.ts';
 import type { WorkloadState } from '../model/workload.ts';
 import type { Abilities } from './abilities.ts';
 
@@ -14,6 +15,8 @@ export interface Host {
   readonly container?: Container;
   /** Set if an orchestrator decides where and when its server runs. */
   readonly orchestrator?: Orchestrator;
+  /** Set if the operator starts and repairs its server through a container engine. */
+  readonly controls?: Controls;
   /**
    * Runs a script with `sh`, in the C locale. Names and paths go into `args`, which the script reads as `$1`, `$2` and
    * so on; they are never part of its text. A script that fails is reported in the result. The output holds only what
@@ -85,6 +88,16 @@ export interface Orchestrator {
   fence(isOff: boolean): Promise<string>;
   /** Takes `fence` back. */
   unfence(): Promise<void>;
+}
+
+/** The commands that the operator types on this machine to repair one server. */
+export interface Controls {
+  readonly containerName: string;
+  startCommand(): ShellCommand;
+  /** Null unless the server is paused. */
+  findUnpauseCommand(): Promise<ShellCommand | null>;
+  /** Runs a program as root on the server's volumes. Its paths are those that scripts use. */
+  volumeCommand(words: readonly string[]): Promise<ShellCommand>;
 }
 
 export type ContainerFile =

@@ -11,6 +11,7 @@ import { readNetwork } from '../addresses.ts';
 import {
   type Container,
   type ContainerFile,
+  type Controls,
   type Host,
   HostError,
   type HostResult,
@@ -47,9 +48,10 @@ type Way =
  * One container of Docker or Podman, whether it runs or not. On this machine, scripts run in a helper container. On any
  * other they run on the machine itself, where the volumes have other paths.
  */
-export class ContainerHost implements Host, Container {
+export class ContainerHost implements Host, Container, Controls {
   readonly abilities = CONTAINER_ABILITIES;
   readonly container: Container = this;
+  readonly controls: Controls = this;
   readonly name: string;
   readonly target: string;
   /** The address on which the server takes clients, if its settings name one. */
@@ -233,12 +235,15 @@ export class ContainerHost implements Host, Container {
     return this.isLocal ? line : this.remote.formatCommand(this.machine.target, line).replace(' ', ' -t ');
   }
 
-  /** What the operator types on this machine to have the engine do something with the container. */
-  engineCommand(verb: string): ShellCommand {
-    return this.onMachine([this.program, verb, this.containerName]);
+  startCommand(): ShellCommand {
+    return this.onMachine([this.program, 'start', this.containerName]);
   }
 
-  /** The same for a command that runs as root on the volumes. Its paths are those that scripts use. */
+  async findUnpauseCommand(): Promise<ShellCommand | null> {
+    const isPaused = (await this.look()).State.Status === 'paused';
+    return isPaused ? this.onMachine([this.program, 'unpause', this.containerName]) : null;
+  }
+
   async volumeCommand(words: readonly string[]): Promise<ShellCommand> {
     if (!this.isLocal) return this.onMachine(words);
     const volumes = volumeFlags(await this.engine(), await this.look());

@@ -5,8 +5,8 @@ import { BAD_SETTINGS, DATA_LOST } from '../../../model/causes.ts';
 import type { Command } from '../../../model/command.ts';
 import { causedBy, type DoctorCheck, unread, warning, wrong } from '../../../model/doctor-check.ts';
 import { forecastServer } from '../../../operations/rejoin/forecast.ts';
-import { ContainerHost } from '../../../sites/containers/container-host.ts';
 import { listOwners } from '../../../sites/examine/owners.ts';
+import type { Controls } from '../../../sites/host.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { RECOVER_ON_HOSTS } from '../cluster/outage.ts';
 import { judgeFileSystem } from './disk.ts';
@@ -61,15 +61,15 @@ function withContainerAdvice(check: DoctorCheck): DoctorCheck {
 
 /** Finds the faults that one command of Docker or Podman repairs. Returns nothing for a pod. */
 async function checkEngineContainer(server: HostServer, observed: ServerFacts): Promise<DoctorCheck[]> {
-  const { host } = server;
-  if (!(host instanceof ContainerHost)) return [];
-  if ((await host.look()).State.Status === 'paused')
-    return [wrong('process', `the container ${host.containerName} is paused`, host.engineCommand('unpause'))];
+  const { controls } = server.host;
+  if (controls === undefined) return [];
+  const unpause = await controls.findUnpauseCommand();
+  if (unpause !== null) return [wrong('process', `the container ${controls.containerName} is paused`, unpause)];
   // Images often give a user its rights through a group, so another owner counts only if the server fails.
-  return failsToStart(observed) ? checkOwner(server, host) : [];
+  return failsToStart(observed) ? checkOwner(server, controls) : [];
 }
 
-async function checkOwner({ data }: HostServer, host: ContainerHost): Promise<DoctorCheck[]> {
+async function checkOwner({ data }: HostServer, controls: Controls): Promise<DoctorCheck[]> {
   const { owner, dataDir, only } = data;
   if (owner === null) return [];
   const [uid] = owner.split(':');
@@ -80,14 +80,14 @@ async function checkOwner({ data }: HostServer, host: ContainerHost): Promise<Do
   const foreign = entries.find((entry) => entry.uid !== Number(uid) && (entry.mode & 0o022) === 0);
   if (foreign === undefined) return [];
   const shown = path.relative(dataDir, foreign.file) || 'the data directory';
-  const fix = await host.volumeCommand(['chown', '-R', owner, dataDir]);
+  const fix = await controls.volumeCommand(['chown', '-R', owner, dataDir]);
   return [wrong('owner', `${shown} belongs to user ${foreign.uid}, and the container runs as user ${uid}`, fix)];
 }
 
 /** Absent for any other server, and for a container whose start `recover run` would refuse. */
 export async function containerStart(server: HostServer): Promise<Command | undefined> {
-  const { host } = server;
-  if (!(host instanceof ContainerHost)) return undefined;
+  const { controls } = server.host;
+  if (controls === undefined) return undefined;
   const forecast = await unlessFailed(forecastServer(server, 'restart', {}));
-  return forecast?.obstacles.length === 0 ? host.engineCommand('start') : undefined;
+  return forecast?.obstacles.length === 0 ? controls.startCommand() : undefined;
 }
