@@ -15,7 +15,8 @@ import { PRODUCTS } from '../../../products/index.ts';
 import { readLogLines, type SkippedText } from './read-lines.ts';
 import { chooseFirst, type ExplainedSighting, explainSightings, listNotes } from './readings.ts';
 import type { LogRecord } from './records.ts';
-import { type LoggedError, LogScan, type Quote, type Sighting, type Timeline } from './scan.ts';
+import { ReleasedMessages } from './released-causes.ts';
+import { type LoggedError, LogScan, type Quote, quote, type Sighting, type Timeline } from './scan.ts';
 import { isLeaderless } from './timeline.ts';
 import { isFallback, Vocabulary } from './vocabulary.ts';
 
@@ -92,12 +93,16 @@ export async function explainLines(
   kind: ClusterKind | undefined,
 ): Promise<[LogReport, Command[]]> {
   const candidates = await loadCandidates(kind);
+  const tables = candidates.map(({ rules }) => rules);
+  const vocabulary = vocabularyFor(kind, candidates);
+  const released = new ReleasedMessages(tables, vocabulary);
   let records = 0;
   const onRecord = (record: LogRecord): void => {
     records += 1;
     if (records <= SIGNED_RECORDS) countSigns(candidates, record);
+    released.add(record);
   };
-  const scan = new LogScan(vocabularyFor(kind, candidates), { onRecord });
+  const scan = new LogScan(vocabulary, { onRecord });
   const skipped = (await read((line) => scan.add(line))) ?? null;
   const timeline = scan.end();
   const { lines, cutLines, errors } = timeline;
@@ -108,7 +113,6 @@ export async function explainLines(
     );
 
   const writer = chooseWriter(candidates, timeline.sightings);
-  const tables = candidates.map(({ rules }) => rules);
   const sightings = explainSightings(timeline, { writer: writer?.rules ?? null, all: tables, reads: 'log alone' });
   const first = chooseFirst(sightings.filter(({ isPast }) => !isPast));
   const notes = first === undefined ? listNotes(timeline, writer?.rules ?? null, tables) : [];
@@ -120,7 +124,7 @@ export async function explainLines(
     ...(skipped !== null && { skipped }),
     diagnosis: first === undefined ? null : diagnoseFrom(first, { ...timeline, sightings }),
     conditions: listConditions(sightings, first),
-    messages: listMessages(sightings),
+    messages: listMessages(sightings, released),
     errors,
     ...(notes.length > 0 && { notes }),
   };
@@ -178,12 +182,16 @@ function quoteOf(group: readonly [Sighting, ...Sighting[]]): Quote {
   return { count: group.reduce((sum, { count }) => sum + count, 0), lineNumber, line, time, member };
 }
 
-function listMessages(sightings: readonly Sighting[]): LoggedMessage[] {
-  return groupBy(sightings, ({ message }) => message).map((group) => {
+function listMessages(sightings: readonly Sighting[], released: ReleasedMessages): LoggedMessage[] {
+  const known = groupBy(sightings, ({ message }) => message).map((group) => {
     const [{ message, causes, isPast }] = group;
-    const ids = new Set([...causes, ...group.flatMap(({ releasedCauses }) => releasedCauses)].map(({ id }) => id));
+    const ids = new Set([...causes, ...released.causesOf(message)].map(({ id }) => id));
     return { message: message.text, causes: [...ids], ...quoteOf(group), isPast };
   });
+  const unknown = released.unknown.map(({ text, cause, count, last }) => {
+    return { message: text, causes: [cause.id], ...quote(last, count, null), isPast: false };
+  });
+  return [...known, ...unknown];
 }
 
 /** Every election leaves the symptoms of a lost majority, so one that is over is not called that. */

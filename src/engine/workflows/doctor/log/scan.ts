@@ -1,10 +1,9 @@
 // Reads a log into its timeline: the conditions of each member, and the errors that nothing explains.
 import { showLogText, withoutFraming } from '../../../sites/services/server-log.ts';
-import type { Cause, KnownMessage } from '../../../model/troubles.ts';
+import type { KnownMessage } from '../../../model/troubles.ts';
 import { compareErrors, Digest, SEVERITY } from './digest.ts';
 import { rankConditions } from './rank.ts';
 import { compareMoments, type LogRecord, RecordReader } from './records.ts';
-import { findReleasedCauses } from './released-causes.ts';
 import { replay } from './timeline.ts';
 import { formatTime } from './times.ts';
 import type { Vocabulary } from './vocabulary.ts';
@@ -46,8 +45,6 @@ export interface Sighting extends Quote {
   readonly record: string;
   /** Those of the message, without any that the rest of the log rules out. */
   readonly causes: KnownMessage['causes'];
-  /** Further causes that are only listed. */
-  readonly releasedCauses: readonly Cause[];
   /** The id or the address of the other member that the record is about. */
   readonly peer: string | null;
   /** Whether a later event has closed its condition, or it was not repeated as a lasting fault would repeat it. */
@@ -113,7 +110,6 @@ export class LogScan {
         record: onOneLine(series.last.text, partOf(message), MAX_RECORD),
         message,
         causes,
-        releasedCauses: findReleasedCauses(series.last.text),
         peer: series.peer,
         isPast: !isOpen,
         isFatal: series.isFatal,
@@ -168,7 +164,7 @@ function partOf({ note }: KnownMessage): Part {
   return note === undefined ? 'whole' : 'first line';
 }
 
-function quote(
+export function quote(
   { text, lineNumber, time }: LogRecord,
   count: number,
   member: string | null,

@@ -46,6 +46,31 @@ describe('the cause ids of 0.3.0', () => {
     assert.deepEqual(messages[0]?.causes, ['unknown', 'start-failed']);
   });
 
+  const HARMLESS = [
+    ['vault', 'start-failed', `${TIME} [ERROR] core: error initializing a plugin: something new`],
+    ['vault', 'start-failed', `${TIME} [ERROR] secrets.database.a: error initializing connection: something new`],
+    ['consul', 'start-failed', `${TIME} [WARN]  agent: Check is now critical: output="panic: something new"`],
+    ['consul', 'stopped', `${TIME} [ERROR] agent: http request failed: error="No known Consul servers"`],
+  ] as const;
+  for (const [kind, id, line] of HARMLESS)
+    it(`are listed, without a diagnosis, for ${line.slice(TIME.length + 9)}`, async () => {
+      const [{ diagnosis, messages }] = await explainLines((onLine) => [line, line].forEach(onLine), kind);
+      assert.equal(diagnosis, null);
+      assert.deepEqual(
+        messages.map(({ causes, count, lineNumber }) => [causes, count, lineNumber]),
+        [[[id], 2, 2]],
+      );
+    });
+
+  it('are not given to a record that had none', async () => {
+    const records = [
+      ['consul', `${TIME} [ERROR] agent: error initializing a plugin: something new`],
+      ['nomad', `${TIME} [WARN]  client.alloc_runner: output="panic: something new"`],
+    ] as const;
+    for (const [kind, line] of records)
+      assert.deepEqual((await explainLines((onLine) => onLine(line), kind))[0].messages, [], line);
+  });
+
   it('do not become the diagnosis in place of a more exact cause', async () => {
     const [{ diagnosis, messages }] = await explainLines((onLine) => onLine('panic: something new'), 'etcd');
     assert.deepEqual([diagnosis?.cause, messages[0]?.causes], ['unknown', ['unknown', 'start-failed']]);
