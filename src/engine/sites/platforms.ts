@@ -89,8 +89,10 @@ export function loadCut(servers: readonly HostServer[]): Promise<Cut> {
   return platformOf((servers[0] as HostServer).host).loadCut();
 }
 
-export const changeSettings: Platform['changeSettings'] = (server, changeId, changes) =>
-  platformOf(server.host).changeSettings(server, changeId, changes);
+export const changeSettings: Platform['changeSettings'] = async (server, changeId, changes) => {
+  if (!server.host.abilities.changesSettings) throw settingsFiles.fixedSettingsError(server, changes);
+  return platformOf(server.host).changeSettings(server, changeId, changes);
+};
 
-export const undoSettingsChange: Platform['undoSettingsChange'] = (server, changeId) =>
-  platformOf(server.host).undoSettingsChange(server, changeId);
+export const undoSettingsChange: Platform['undoSettingsChange'] = async (server, changeId) =>
+  server.host.abilities.changesSettings ? platformOf(server.host).undoSettingsChange(server, changeId) : [];

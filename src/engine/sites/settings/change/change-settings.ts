@@ -25,7 +25,6 @@ export type SettingChanges = ReadonlyMap<string, string | null>;
  * @throws {CannotChangeError} If a setting cannot be changed. That is found out before any file is written.
  */
 export async function changeSettings(server: HostServer, changeId: string, changes: SettingChanges): Promise<string[]> {
-  if (!server.host.abilities.changesSettings) throw fixedSettingsError(server, changes);
   const files = new HostFiles(server.host);
   const planned = await files.resolve(async () => {
     const draft = new Draft(files);
@@ -51,7 +50,7 @@ export async function changeSettings(server: HostServer, changeId: string, chang
 
 /** Brings back the files from before a change. It does nothing if the host does not know the change. */
 export async function undoSettingsChange({ host }: HostServer, changeId: string): Promise<string[]> {
-  return host.abilities.changesSettings ? restoreSettingsFiles(host, changeId) : [];
+  return restoreSettingsFiles(host, changeId);
 }
 
 /** The settings of a container belong to whatever has made it, which would see a change as drift. */
