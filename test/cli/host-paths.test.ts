@@ -42,7 +42,7 @@ describe('a [user@]host:path where a local path is needed', () => {
 
   it('is refused by every flag that names a file or a directory, and nothing is created', () => {
     const { commands } = JSON.parse(fs.readFileSync(path.join(ROOT, 'oclif.manifest.json'), 'utf8')) as Manifest;
-    const tried = new Set<string>();
+    const tried = new Set(['sudo-password-file <file>']);
     for (const [id, { flags, args }] of Object.entries(commands))
       for (const { name, helpValue = '' } of Object.values(flags)) {
         if (!/file|dir|path/.test(helpValue) || helpValue.includes('host:') || tried.has(`${name} ${helpValue}`))
@@ -58,6 +58,13 @@ describe('a [user@]host:path where a local path is needed', () => {
         ]);
       }
     assert.ok(tried.size > 15, [...tried].join(', '));
+  });
+
+  it("is not repeated by the flag for sudo's password, because it may be the password", () => {
+    const { code, stderr } = runCli(['doctor', '--sudo-password-file', REMOTE], { cwd });
+    assert.equal(code, 3, stderr);
+    assert.match(stderr.replaceAll(/\s+/g, ' '), /no file on this machine/);
+    assert.doesNotMatch(stderr, /etcd-1/);
   });
 
   it('is refused by the arguments that are not read over ssh', () => {

@@ -51,7 +51,7 @@ export class PasswordFile {
     if (!fs.existsSync(this.path))
       throw new UnreadableError(
         HIDDEN,
-        `${this.origin} names no file that you can read. The name is not shown, because it may be the password itself`,
+        `${this.origin} names no file on this machine that you can read. The name is not shown, because it may be the password itself`,
         'Put the password into a file with mode 600, and name that file',
       );
     const password = this.readAgain();
