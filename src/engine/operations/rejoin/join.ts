@@ -17,7 +17,7 @@ import { retry, waitUntil } from '../../system/wait.ts';
 import { isLockRefusal } from '../change/gate.ts';
 import { makeChangeId, planMembership } from '../members/plan.ts';
 import { changeSettings } from '../../sites/platforms.ts';
-import { measureFailedStart } from '../../sites/servers/server-end.ts';
+import { explainFailedStart } from '../../sites/servers/server-end.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { installedServer } from '../../sites/servers/installed-server.ts';
 import {
@@ -295,7 +295,7 @@ class Join {
     const { host, product, service } = this.server;
     this.options.progress?.(`starting ${product.title} on ${host.name}`);
     await this.options.gate.start(host.name, service, this.options).catch(async (failure: unknown) => {
-      const error = await measureFailedStart(failure, this.server);
+      const error = await explainFailedStart(failure, this.server);
       if (!(error instanceof InspectorError) || error instanceof HostError || isGateRefusal(error)) throw error;
       throw new ServerEndedError(error.message, error.hint, { cause: error });
     });

@@ -15,7 +15,7 @@ import { sleep } from '../../system/wait.ts';
 import { removeDetours } from '../../live/point-client.ts';
 import { type ClusterAccess, withoutRoute } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
-import { measureFailedStart, readServerEnd } from '../../sites/servers/server-end.ts';
+import { explainFailedStart, loadKnownEnds, readServerEnd } from '../../sites/servers/server-end.ts';
 import type { Gate, StartChecks } from '../change/gate.ts';
 
 export interface StartOptions extends Issuing, Pick<StartChecks, 'checkJoins'> {
@@ -66,7 +66,7 @@ export async function startServers(servers: readonly HostServer[], options: Star
         await options.gate.start(server.host.name, server.service, options);
         await waitUntilServing(server, { ...options, progress }, { signal: failed.signal });
       } catch (error) {
-        failed.abort(await measureFailedStart(error, server));
+        failed.abort(await explainFailedStart(error, server));
       }
       waiting.delete(server);
     }),
@@ -84,7 +84,7 @@ export function watchProcess(server: HostServer): () => Promise<void> {
     checkedAt = performance.now();
     if (isRunning) return;
     const [end, log] = await Promise.all([readServerEnd(server), service.readLog(LOG_LINES)]);
-    const reason = explainEnd(end, log);
+    const reason = explainEnd(end, log, await loadKnownEnds(product));
     throw new ServerEndedError(
       `${product.title} on ${host.name} ended after its start${reason === null ? '' : `: ${reason}`}`,
       end !== null && mayLackMemory(end)

@@ -1,9 +1,9 @@
-import { RefusedError } from '../../errors.ts';
+import { type PartialError, RefusedError } from '../../errors.ts';
 import type { ProcessEnd } from '../../model/process-end.ts';
 import { sleep } from '../../system/wait.ts';
 import { SERVICE_LIMITS, serviceFailure } from '../services/service-waits.ts';
 import type { Service } from '../services/service.ts';
-import { explainEnd, throwIfKilled } from '../services/start-failure.ts';
+import { EndedAtStartError, explainEnd, throwIfKilled } from '../services/start-failure.ts';
 import type { ContainerHost } from './container-host.ts';
 import { reasonOf } from './engine.ts';
 import { endOf, hasProcess, type Inspected, isStopped } from './inspected.ts';
@@ -62,7 +62,9 @@ export class ContainerService implements Service {
     if (hasProcess(after)) return;
     throwIfKilled(`${this.title} on ${this.host.machine.name} did not start`, endOf(after));
     const log = await this.readLog(LOG_LINES, after.State.StartedAt);
-    throw this.failure('start', explainEnd(endOf(after), log) ?? 'it ended at once, without an error');
+    throw new EndedAtStartError((isKnownEnd) =>
+      this.failure('start', explainEnd(endOf(after), log, isKnownEnd) ?? 'it ended at once, without an error'),
+    );
   }
 
   async readEnd(): Promise<ProcessEnd | null> {
@@ -110,7 +112,7 @@ export class ContainerService implements Service {
     return (await this.host.engine()).call([verb, this.host.containerName], { timeoutMs: STOP_MS });
   }
 
-  private failure(verb: 'start' | 'stop', reason: string): Error {
+  private failure(verb: 'start' | 'stop', reason: string): PartialError {
     return serviceFailure(this.host.machine, this.title, verb, reason);
   }
 }

@@ -9,7 +9,7 @@ import { waitUntil } from '../../system/wait.ts';
 import type { Host } from '../host.ts';
 import { SERVICE_LIMITS } from '../services/service-waits.ts';
 import type { Service } from '../services/service.ts';
-import { explainEnd, throwIfKilled } from '../services/start-failure.ts';
+import { EndedAtStartError, explainEnd, throwIfKilled } from '../services/start-failure.ts';
 import { forecastPod, mayCreatePod } from './forecast.ts';
 import type { Helper } from './helper.ts';
 import { type Pod, STATE, statusOf, whyUnschedulable } from './objects.ts';
@@ -226,7 +226,10 @@ export class PodService implements Service {
     if (containerID !== undefined && containerID !== earlier) {
       const end = endInPod(pod, this.container);
       throwIfKilled(`the server in the ${this.title} did not start`, end);
-      throw this.failure('start', explainEnd(end, await this.readLog(60)) ?? 'it ended at once');
+      const log = await this.readLog(60);
+      throw new EndedAtStartError((isKnownEnd) =>
+        this.failure('start', explainEnd(end, log, isKnownEnd) ?? 'it ended at once'),
+      );
     }
     // A new pod need not wait for the kubelet's next attempt. It must not bring another version, though.
     const isHeldBack =

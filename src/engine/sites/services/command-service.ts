@@ -7,6 +7,7 @@ import { type FindProcesses, killablePids, killProcesses } from '../processes.ts
 import { runTask } from '../task.ts';
 import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
+import { EndedAtStartError } from './start-failure.ts';
 import type { Service } from './service.ts';
 
 /** The service of a server that nothing known supervises. It can only be watched. */
@@ -140,9 +141,12 @@ export function commandService(
     });
     if (failure === null) return;
     const logged = ((await detected.readLog(400)) ?? '').split('\n').filter((line) => !logBefore.has(line));
-    const said = reasonInLog(logged.join('\n')) ?? reasonInLog(await readOutput('start', 400));
-    const reason = `${failure}, and the server does not run${said === null ? '' : `: ${said}`}`;
-    throw serviceFailure(host, program, 'start', reason);
+    const log = logged.some((line) => line.trim() !== '') ? logged.join('\n') : await readOutput('start', 400);
+    throw new EndedAtStartError((isKnownEnd) => {
+      const said = reasonInLog(log, isKnownEnd);
+      const reason = `${failure}, and the server does not run${said === null ? '' : `: ${said}`}`;
+      return serviceFailure(host, program, 'start', reason);
+    });
   };
 
   return {

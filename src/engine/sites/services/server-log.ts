@@ -21,8 +21,11 @@ const GO_FRAME =
 /** The further lines of an error: the items of a list, hclog's values of several lines, and Vault's API errors. */
 const REST_OF_ERROR = /\n\s*(?:\|[\s|]*|(?=\* |URL: |Code: |error=))/g;
 
+/** Whether a line has a message with which its product is known to end. */
+export type IsKnownEnd = (line: string) => boolean;
+
 /** Picks the record of a log that most likely says why a server ended, and shortens it. */
-export function reasonInLog(log: string | null): string | null {
+export function reasonInLog(log: string | null, isKnownEnd: IsKnownEnd = () => false): string | null {
   const all = (log ?? '')
     .replaceAll(REST_OF_ERROR, ' ')
     .split('\n')
@@ -30,7 +33,8 @@ export function reasonInLog(log: string | null): string | null {
   const lines = all.filter((line) => !OF_SYSTEMD.test(line) && !GO_FRAME.test(line.trimEnd()));
   // A usage text or a stack trace may follow the reason. Their lines are indented.
   const own = lines.filter((line) => !/^\s/.test(line));
-  const line = findFatal(own) ?? own.findLast((text) => TROUBLE.test(text)) ?? lines.at(-1) ?? all.at(-1);
+  const line =
+    findFatal(own) ?? own.findLast((text) => TROUBLE.test(text) || isKnownEnd(text)) ?? lines.at(-1) ?? all.at(-1);
   if (line === undefined) return null;
   const below = line.trimEnd().endsWith(':') ? ` ${(lines[lines.lastIndexOf(line) + 1] ?? '').trim()}` : '';
   return showLogLine(`${withoutFraming(line.trim())}${below}`.replaceAll(': * ', ': '));

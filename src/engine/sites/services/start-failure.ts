@@ -1,7 +1,7 @@
 // Says why a server has ended at its start. How its process has ended counts more than the last line of its log.
 import { PartialError } from '../../errors.ts';
 import { describeEnd, mayLackMemory, type ProcessEnd, wasKilled } from '../../model/process-end.ts';
-import { fatalInLog, reasonInLog } from './server-log.ts';
+import { fatalInLog, type IsKnownEnd, reasonInLog } from './server-log.ts';
 
 /** The advice for a server that may lack memory, as sentences without the last full stop. */
 export function adviseOnMemory({ isOutOfMemory, memoryLimitBytes }: ProcessEnd): string {
@@ -12,15 +12,24 @@ export function adviseOnMemory({ isOutOfMemory, memoryLimitBytes }: ProcessEnd):
 }
 
 /** Null if neither of them says anything. */
-export function explainEnd(end: ProcessEnd | null, log: string | null): string | null {
+export function explainEnd(end: ProcessEnd | null, log: string | null, isKnownEnd?: IsKnownEnd): string | null {
   if (wasKilled(end)) {
     // The log may hold earlier starts, and only a crash can have logged its reason.
     const fatal = mayLackMemory(end) ? null : fatalInLog(log);
     return fatal === null ? describeEnd(end) : `${describeEnd(end)}: ${fatal}`;
   }
-  const reason = reasonInLog(log);
+  const reason = reasonInLog(log, isKnownEnd);
   if (end === null || reason === null) return reason ?? (end && describeEnd(end));
   return fatalInLog(log) === null ? `${describeEnd(end)}, and its log says: ${reason}` : reason;
+}
+
+/** A server has ended at its start. Its service does not know its product, whose messages may give a better reason. */
+export class EndedAtStartError extends PartialError {
+  /** @param explain Makes the error, and uses `isKnownEnd` to find its reason. */
+  constructor(readonly explain: (isKnownEnd?: IsKnownEnd) => PartialError) {
+    const { message, hint } = explain();
+    super(message, hint);
+  }
 }
 
 /** A server was killed at its start, perhaps for lack of memory. */

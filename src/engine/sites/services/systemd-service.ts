@@ -8,7 +8,7 @@ import { waitUntil } from '../../system/wait.ts';
 import type { Host } from '../host.ts';
 import { type FindProcesses, type HostProcess, killablePids, killProcesses } from '../processes.ts';
 import { runTask } from '../task.ts';
-import { explainEnd, throwIfKilled } from './start-failure.ts';
+import { EndedAtStartError, explainEnd, throwIfKilled } from './start-failure.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
 import type { Service } from './service.ts';
 import { unitProperty, withUnitNeighbours } from './unit-neighbours.ts';
@@ -157,11 +157,9 @@ export function systemdService(host: Host, unit: string, findProcesses: FindProc
       );
       if (outcome === 'started') return;
       throwIfKilled(`${unit} on ${host.name} did not start`, state.end);
-      throw serviceFailure(
-        host,
-        unit,
-        'start',
-        explainEnd(state.end, await readUnitLog(host, unit, 400, since)) ?? `it is ${state.summary}`,
+      const log = await readUnitLog(host, unit, 400, since);
+      throw new EndedAtStartError((isKnownEnd) =>
+        serviceFailure(host, unit, 'start', explainEnd(state.end, log, isKnownEnd) ?? `it is ${state.summary}`),
       );
     },
   });

@@ -10,6 +10,7 @@ import { showSize } from '../../model/measure-words.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { type ForecastOptions, forecastServer } from '../../operations/rejoin/forecast.ts';
+import { forecastOlderProgram } from '../../operations/rejoin/older-program.ts';
 import { readLostFiles } from '../../operations/observe/lost-files.ts';
 import { findOutsideJoins } from '../../operations/observe/outside-joins.ts';
 import type { SeenHost } from '../../operations/observe/probes.ts';
@@ -57,18 +58,23 @@ export async function forecastHosts(
     return { host: each.host.name, dataDir: each.data.dataDir, bytes, freeBytes, runsWithoutData, isReplaced };
   };
   const wanted = { id: member.id, name: member.name };
-  const [joining, stopping, own, others, outside] = await Promise.all([
+  const [joining, stopping, own, others, outside, older] = await Promise.all([
     forecastServer(server, isUnderWay ? 'restart' : 'join', options, { list, wanted }),
     leaving === null ? null : forecastLeaving(leaving),
     look(server),
     Promise.all(servers.members.map(look)),
     // These commands have no override, so another cluster is a warning.
     findOutsideJoins(server, { hosts: hosts.map((host) => host.server), list }, servers.access, { isOverridden: true }),
+    forecastOlderProgram(
+      server,
+      list.members.map(({ version }) => version),
+    ),
   ]);
   return mergeForecasts([
     judgeMissingData(server.product.title, [own, ...others]),
     joining,
     outside,
+    older,
     stopping ?? {},
     isUnderWay ? {} : judgeSpace(own, others),
   ]);

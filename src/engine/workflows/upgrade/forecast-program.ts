@@ -7,11 +7,9 @@ import { movesToLoopback } from '../../operations/observe/client-addresses.ts';
 import { tryData, trySettings } from '../../operations/rehearse/new-program.ts';
 import { unproven, type Verdict } from '../../operations/rehearse/verdict.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
-import { kindNamed } from '../../sites/servers/find/kinds.ts';
+import { readProgramVersion } from '../../sites/servers/program-version.ts';
 import { listRefusals } from './preflight.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
-
-const VERSION_MS = 60_000;
 
 /** It only reads. @throws {RefusedError} `wrong-program`. */
 export async function forecastProgram(server: HostServer, plan: UpgradePlan): Promise<Forecast> {
@@ -62,7 +60,7 @@ function refuse({ overrides }: UpgradePlan, rule: RuleId, message: string): Part
 /** @throws {RefusedError} If a restart would start another version than the planned one. */
 export async function checkProgram(
   { host, product, program, service, foundIn }: HostServer,
-  { from, to }: Pick<UpgradePlan, 'from' | 'to'>,
+  { from, to, hookPrepare }: Pick<UpgradePlan, 'from' | 'to' | 'hookPrepare'>,
 ): Promise<void> {
   if (service.kind === 'static-pod' && from !== to)
     throw new RefusedError(
@@ -71,16 +69,15 @@ export async function checkProgram(
       'Upgrade it with the tool that wrote the manifest, or plan with a --hook-restart that changes the image',
     );
   await service.forecastUpgrade?.(from !== to);
-  if (program === null) return;
-  const words = [...program, ...kindNamed(product.name).installation.versionArguments];
-  const { code, stdout, stderr } = await host.run('cd / && exec "$@"', words, { timeoutMs: VERSION_MS });
-  const version = code === 0 ? /\d+\.\d+\.\d+(?:-[\w.]+)?/.exec(stdout)?.[0] : undefined;
-  if (version !== undefined && compareVersions(version, to) === 0) return;
-  const said = stderr.trim().split('\n')[0] || `exit ${code}`;
-  const problem = version === undefined ? `does not tell its version (${said})` : `is version ${version}, not ${to}`;
+  const found = await readProgramVersion({ host, product, program });
+  if (found === null || (found.version !== null && compareVersions(found.version, to) === 0)) return;
+  const problem =
+    found.version === null ? `does not tell its version (${found.said})` : `is version ${found.version}, not ${to}`;
   throw new RefusedError(
     'wrong-program',
-    `${program.at(-1)} on ${host.name} ${problem}`,
-    `Install ${product.title} ${to} there without restarting it, then run the same command again`,
+    `${program?.at(-1)} on ${host.name} ${problem}`,
+    hookPrepare === undefined
+      ? `Install ${product.title} ${to} there without restarting it, then run the same command again`
+      : `--hook-prepare has run, and has not installed ${to}. It runs on this machine, and gets the host in RAFT_INSPECTOR_HOST. Correct it, then run the same command again`,
   );
 }

@@ -1,8 +1,8 @@
 // Scripts that were written for 0.3.0 look for `stopped` and `start-failed` among the causes of a message. Those ids are
 // listed in the JSON, and decide nothing.
 import { START_FAILED } from '../../../model/causes.ts';
+import { Matcher } from '../../../model/matcher.ts';
 import type { Cause, KnownMessage, LogRules, ReleasedMessage } from '../../../model/troubles.ts';
-import { Matcher } from './matcher.ts';
 import type { LogRecord } from './records.ts';
 import type { Vocabulary } from './vocabulary.ts';
 

@@ -1,8 +1,8 @@
 // Says what one record means, by the tables of one or more products.
 import { START_FAILED, UNKNOWN } from '../../../model/causes.ts';
+import { Matcher, partsOf } from '../../../model/matcher.ts';
 import { FAILED_STARTS, SYSTEM_ERRORS, SYSTEM_EVENTS, UNEXPLAINED_END } from '../../../model/system-messages.ts';
 import type { KnownMessage, LogEvent, LogRules } from '../../../model/troubles.ts';
-import { Matcher, partsOf } from './matcher.ts';
 import type { LogRecord } from './records.ts';
 
 export interface Meaning {

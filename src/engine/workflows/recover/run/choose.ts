@@ -18,6 +18,7 @@ import { programsOn } from '../../../operations/rehearse/replay-on-host.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { forecastServer, orObstacle } from '../../../operations/rejoin/forecast.ts';
 import { findBlocks } from '../../../operations/rejoin/lift-blocks.ts';
+import { findInstalledVersion, forecastOlderProgram } from '../../../operations/rejoin/older-program.ts';
 import { chooseReplay, describeRestoreCourse, listDonors } from './backup.ts';
 import { describeBarredStart } from './barred-start.ts';
 import type { Course } from './course.ts';
@@ -247,7 +248,19 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   async rebuild({ decision }: About<'rebuild'>): Promise<Forecast> {
     const { course, pick } = this.bind(decision);
     const rebuilding = orObstacle(forecastRebuild(course, pick, this.sources.runCase, this.sources.options));
-    return mergeForecasts(await Promise.all([rebuilding, this.forecastElection(decision)]));
+    return mergeForecasts(
+      await Promise.all([rebuilding, this.forecastElection(decision), ...this.forecastVersions(decision)]),
+    );
+  }
+
+  private forecastVersions(decision: Decision): Promise<Partial<Forecast>>[] {
+    const joiners = hostsWith(decision, 'join', 'rejoin').map((name) => this.host(name));
+    if (joiners.length === 0) return [];
+    const versions = Promise.all([
+      ...hostsWith(decision, 'keep').map((name) => this.host(name).state?.version ?? null),
+      ...hostsWith(decision, 'start', 'recover', 'restore').map((name) => findInstalledVersion(this.host(name).server)),
+    ]);
+    return joiners.map(({ server }) => forecastOlderProgram(server, versions));
   }
 
   /** No server is stopped for a majority that could not elect a leader. */

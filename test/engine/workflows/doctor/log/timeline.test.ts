@@ -1,7 +1,7 @@
 // Logs that were composed for these tests, with invented names.
 import assert from 'node:assert/strict';
 import { PRODUCTS } from '../../../../../src/engine/products/index.ts';
-import { Matcher } from '../../../../../src/engine/workflows/doctor/log/matcher.ts';
+import { Matcher } from '../../../../../src/engine/model/matcher.ts';
 import { scanLastRun } from '../../../../../src/engine/workflows/doctor/log/last-run.ts';
 import { Vocabulary } from '../../../../../src/engine/workflows/doctor/log/vocabulary.ts';
 import { explainText } from '../../../../helpers/log-stories.ts';
