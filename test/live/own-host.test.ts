@@ -62,6 +62,24 @@ describe('live: the server of this host, where no cluster is named', function ()
     assert.equal(fs.readFileSync(path.join(root, 'examined'), 'utf8').match(/^[A-Z]+ .* etcd /gm)?.length, 2);
   });
 
+  it('leads a user who cannot read its certificates to sudo', function () {
+    skipWithout(this, process.getuid?.() === 0 ? null : 'it needs root');
+    const url = 'https://127.0.0.1:2379';
+    const script = [
+      `"${etcdBinaries('3.5')}/etcd" --data-dir private --auto-tls --listen-client-urls ${url} ` +
+        `--advertise-client-urls ${url} >private.log 2>&1 & server=$!`,
+      "for i in $(seq 100); do grep -q 'ready to serve' private.log && break; sleep 0.1; done",
+      'cd /',
+      `setpriv --reuid=65534 --regid=65534 --clear-groups "${process.execPath}" "${BIN}" doctor --cluster-kind etcd --json`,
+      'kill "$server"; wait "$server"',
+    ].join('\n');
+    const env = { PATH: '/usr/bin:/bin', HOME: '/nonexistent', ...NO_ENGINES };
+    const { stdout, stderr } = spawnSync(...inOwnNetwork('sh', ['-c', script]), { cwd: root, env, encoding: 'utf8' });
+    const { error, next } = JSON.parse(stdout);
+    assert.match(error.hint, /Use sudo/, stdout + stderr);
+    assert.match(next.join('\n'), /^sudo .*doctor --cluster-kind etcd$/m);
+  });
+
   it('leaves a bare doctor with the profiles, or else with the ways to name a cluster', () => {
     const home = path.join(root, 'home');
     const doctor = (...flags: string[]) =>

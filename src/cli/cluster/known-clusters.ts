@@ -17,6 +17,7 @@ import type { Lines, Style } from '../render/style.ts';
 interface Offer {
   readonly title: string;
   readonly command: Command;
+  readonly needsSudo?: true;
 }
 
 export interface KnownClusters {
@@ -72,7 +73,11 @@ function offerProcess({ product, pid, user, connection }: ProcessSighting): Offe
   if (process.getuid?.() === 0)
     return { title, command: command('doctor', [], { 'cluster-kind': product, endpoint: placeholder('host:port') }) };
   const line = formatCommand(command('doctor', [], { 'cluster-kind': product }));
-  return { title: `${title}, whose settings this user cannot read`, command: { line: withSudo(line) } };
+  return {
+    title: `${title}, whose settings this user cannot read`,
+    command: { line: withSudo(line) },
+    needsSudo: true,
+  };
 }
 
 function offerProfile(name: string, { host, statefulset, container, endpoint }: Profile): Offer {
@@ -92,6 +97,11 @@ export function* knownLines(known: KnownClusters, style: Style): Lines {
     yield* offerLines('No server and no profile was found here. Name your cluster:', WAYS, style);
   for (const note of known.notes) yield* hang(style, '', escapeControl(note));
   if (known.notes.length > 0) yield '';
+}
+
+/** The servers whose settings this user cannot read, each with the command that can. */
+export function offersWithSudo({ processes }: KnownClusters): Command[] {
+  return processes.flatMap((offer) => (offer.needsSudo === true ? [offer.command] : []));
 }
 
 /** For a run that has found a server by itself. Processes are left out, because that server is one of them. */

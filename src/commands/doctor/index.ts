@@ -102,7 +102,7 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
 
   /** Examines the one server of this machine. If there is no such server, it lists what could be examined. */
   private async examineWhatIsHere(flags: Interfaces.InferredFlags<typeof Doctor.flags>): Promise<Answer<DoctorData>> {
-    const { findKnownClusters, knownLines, offeredCommands, otherLines } =
+    const { findKnownClusters, knownLines, offeredCommands, offersWithSudo, otherLines } =
       await import('../../cli/cluster/known-clusters.ts');
     const known = await findKnownClusters(flags['cluster-kind'], process.env);
     const isShown = manner().format === 'table' && !this.globals.quiet;
@@ -116,6 +116,11 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       return answer;
     } catch (error) {
       show(error instanceof NoClusterError ? knownLines : otherLines);
+      const withSudo = offersWithSudo(known);
+      if (error instanceof UnreachableError && withSudo.length > 0) {
+        const hint = 'This user cannot read the settings and the certificates of the server on this machine. Use sudo';
+        throw withPartialResult(Object.assign(error, { hint }), { data: null, next: withSudo });
+      }
       if (!(error instanceof NoClusterError)) throw error;
       const next = offeredCommands(known);
       if (!isShown) throw withPartialResult(error, { data: null, next });
