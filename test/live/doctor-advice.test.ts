@@ -179,6 +179,6 @@ describe('live: the advice of doctor works on etcd', function () {
     const other = await (await ClusterCertificates.make('kubernetes')).client('admin');
     fs.writeFileSync(file('other.crt'), other.ca);
     const { error } = run('doctor', ...trio.words.map((word) => word.replace('ca.crt', 'other.crt'))).envelope;
-    assert.match(error?.message ?? '', /a certificate that the authority in --cacert has not issued/);
+    assert.match(error?.message ?? '', /a certificate that no trusted authority has issued/);
   });
 });

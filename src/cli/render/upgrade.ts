@@ -158,7 +158,7 @@ function describeAftermath({ stopped }: UpgradeReport): string | null {
   return [
     describeStopped(stopped),
     ...(own === undefined ? [] : [`The command below continues with the start of ${own.name}.`]),
-    ...(others.length === 0 ? [] : [`Start ${showList(others)} yourself before you continue.`]),
+    ...(others.length === 0 ? [] : [`Bring ${showList(others)} back before you continue; doctor says how.`]),
   ].join(' ');
 }
 

@@ -11,7 +11,10 @@ export const upgradePlanArg = Args.string({
 });
 
 export const hookFlags = {
-  'hook-prepare': textFlag('<command>', 'Command that installs the version on one host, and restarts nothing'),
+  'hook-prepare': textFlag(
+    '<command>',
+    'Local command that installs the version on $RAFT_INSPECTOR_HOST, and restarts nothing',
+  ),
   'hook-restart': textFlag('<command>', 'Command that upgrades and restarts one member'),
 };
 

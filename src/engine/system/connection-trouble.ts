@@ -76,7 +76,7 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
     /unable to (?:verify the first|get (?:local )?issuer) certificate|self.signed certificate|certificate signature failure/,
     {
       isMismatch: true,
-      says: 'shows a certificate that the authority in --cacert has not issued',
+      says: 'shows a certificate that no trusted authority has issued',
       check:
         'Name the authority of this cluster with --cacert. With kubeadm that is /etc/kubernetes/pki/etcd/ca.crt, ' +
         'and not the ca.crt above it',

@@ -75,7 +75,8 @@ export function roundTripCheck(
       ? [warning(NAME, `usually up to ${show(slowest.ms)} between ${pair}; at most 50 ms is advised`, SLOW_FIX)]
       : [good(NAME, `usually within ${show(slowest.ms)} between the members`)];
   }
-  if (fromHere === null) return [notKnown(NAME, 'it cannot be measured through a tunnel; run this command on a host')];
+  if (fromHere === null)
+    return [notKnown(NAME, 'it cannot be measured through a tunnel; run this command on a host, with --endpoint')];
   const sorted = fromHere.toSorted((a, b) => a.ms - b.ms);
   const [near, far] = [sorted[0], sorted.at(-1)];
   if (near === undefined || far === undefined) return [notKnown(NAME, 'no endpoint accepted a connection in time')];

@@ -72,7 +72,10 @@ export async function findLacks(
       });
   if (server?.startsSealed !== true) return lacks;
   if (flags['unseal-command'] === undefined)
-    lacks.push({ message: `the restored ${title} would stay sealed`, hint: 'Add --unseal-command' });
+    lacks.push({
+      message: `the restored ${title} would stay sealed`,
+      hint: 'Add --unseal-command, with a shell command that unseals the copy at $VAULT_ADDR',
+    });
   const obstacle = await findIsolationObstacle();
   if (obstacle !== null)
     lacks.push({
