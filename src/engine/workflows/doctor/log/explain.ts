@@ -188,9 +188,15 @@ function listMessages(sightings: readonly Sighting[], released: ReleasedMessages
     const ids = new Set([...causes, ...released.causesOf(message)].map(({ id }) => id));
     return { message: message.text, causes: [...ids], ...quoteOf(group), isPast };
   });
-  const unknown = released.unknown.map(({ text, cause, count, last }) => {
-    return { message: text, causes: [cause.id], ...quote(last, count, null), isPast: false };
-  });
+  // Such a record opens no condition, so nothing of it remains at the end.
+  const unknown = released.unknown
+    .filter(({ text }) => !known.some(({ message }) => message === text))
+    .map(({ text, cause, count, last }) => ({
+      message: text,
+      causes: [cause.id],
+      ...quote(last, count, null),
+      isPast: true,
+    }));
   return [...known, ...unknown];
 }
 

@@ -57,10 +57,21 @@ describe('the cause ids of 0.3.0', () => {
       const [{ diagnosis, messages }] = await explainLines((onLine) => [line, line].forEach(onLine), kind);
       assert.equal(diagnosis, null);
       assert.deepEqual(
-        messages.map(({ causes, count, lineNumber }) => [causes, count, lineNumber]),
-        [[[id], 2, 2]],
+        messages.map(({ causes, count, isPast }) => [causes, count, isPast]),
+        [[[id], 2, true]],
       );
     });
+
+  it('leave a message with one entry, if only some of its records are a fault', async () => {
+    const lines = ['http request failed', 'something new'].map(
+      (what) => `${TIME} [ERROR] agent: ${what}: error="No known Consul servers"`,
+    );
+    const [{ messages }] = await explainLines((onLine) => lines.forEach(onLine), 'consul');
+    assert.deepEqual(
+      messages.map(({ message }) => message),
+      ['No known Consul servers'],
+    );
+  });
 
   it('are not given to a record that had none', async () => {
     const records = [
