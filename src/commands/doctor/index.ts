@@ -118,7 +118,8 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       show(error instanceof NoClusterError ? knownLines : otherLines);
       const withSudo = offersWithSudo(known);
       if (error instanceof UnreachableError && withSudo.length > 0) {
-        const hint = 'This user cannot read the settings and the certificates of the server on this machine. Use sudo';
+        const hint =
+          'This user cannot read the settings and the certificates of the server on this machine. Use sudo, and --token-file for a token, because sudo drops your variables';
         throw withPartialResult(Object.assign(error, { hint }), { data: null, next: withSudo });
       }
       if (!(error instanceof NoClusterError)) throw error;
