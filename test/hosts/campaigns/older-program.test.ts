@@ -37,4 +37,23 @@ describe('a recovery onto hosts with an older etcd', function () {
     await bed.waitHealthy();
     for (const n of bed.members) assert.deepEqual(await bed.readAll(n), { kept: 'value' });
   });
+
+  it('runs no wrapper that would start the server, for a preview or for doctor', async () => {
+    const bed = theBed();
+    const wrap = [
+      'mkdir -p /opt/wrap /etc/systemd/system/etcd.service.d',
+      `printf '#!/bin/sh\\necho run >>/tmp/calls\\nexec /usr/bin/etcd\\n' >/opt/wrap/etcd`,
+      'chmod 755 /opt/wrap/etcd; install -m 666 /dev/null /tmp/calls',
+      `printf '[Service]\\nExecStart=\\nExecStart=/opt/wrap/etcd\\n' >/etc/systemd/system/etcd.service.d/wrap.conf`,
+      'systemctl daemon-reload',
+    ];
+    for (const n of bed.members) await bed.root(n, wrap.join('\n'));
+    for (const n of bed.members) await bed.stopService(n);
+    for (const n of [1, 2]) await bed.root(n, 'find /var/lib/etcd -mindepth 1 -delete');
+
+    const preview = await type(bed, `raft-inspector recover run ${typedFlags(bed)}`);
+    assert.equal(preview.code, 0, preview.said);
+    await type(bed, `raft-inspector doctor ${typedFlags(bed)}`);
+    for (const n of bed.members) assert.equal(await bed.root(n, 'cat /tmp/calls'), '');
+  });
 });

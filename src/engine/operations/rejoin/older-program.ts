@@ -6,9 +6,13 @@ import { compareVersions, majorMinor } from '../../model/version.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { readProgramVersion } from '../../sites/servers/program-version.ts';
 
-/** Null if it cannot be found out. */
+/** Null if it cannot be found out. The data may be the last copy, so nothing is run that could start a server on it. */
 export async function findInstalledVersion(server: HostServer): Promise<string | null> {
-  return (await unlessFailed(readProgramVersion(server)))?.version ?? null;
+  const { program, launch, data } = server;
+  // Without a command line that names it, the program is only the one on the PATH.
+  if (program?.length !== 1 || launch === undefined || launch.start.length === 0) return null;
+  const asking = { user: data.owner, seconds: 10, runsScripts: false };
+  return (await unlessFailed(readProgramVersion(server, asking)))?.version ?? null;
 }
 
 /** @param versions Those of the members that the server is going to join. The oldest sets the cluster's version. */

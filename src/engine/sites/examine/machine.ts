@@ -4,10 +4,10 @@ import path from 'node:path';
 import { isFile } from '../../system/file-source.ts';
 import { run } from '../../system/process.ts';
 import type { Route } from '../../system/route.ts';
-import { shellScript } from '../../system/shell-script.ts';
 import type { Host } from '../host.ts';
 import { LOCAL_HOST } from '../servers/local-server.ts';
 import { routeThrough } from '../servers/route.ts';
+import { askProgram } from './ask-program.ts';
 import { type PemSource, readPemFiles } from './pem-files.ts';
 
 /** The machine of a member. */
@@ -51,8 +51,11 @@ async function readHostname(host: Host): Promise<string> {
 
 async function runProgram(host: Host, program: ServerProgram, argument: string): ReturnType<Machine['runProgram']> {
   if (program.runsAs === 'server') {
-    const args = [program.user ?? '', ...program.words, argument];
-    const { stdout } = await host.run(shellScript('sites/examine/shell/run-as.sh'), args);
+    const { stdout } = await askProgram(host, [...program.words, argument], {
+      user: program.user,
+      seconds: 10,
+      runsScripts: true,
+    });
     return { program: program.words.join(' '), stdout };
   }
   const file = findExecutable(program.name);

@@ -69,7 +69,7 @@ export async function checkProgram(
       'Upgrade it with the tool that wrote the manifest, or plan with a --hook-restart that changes the image',
     );
   await service.forecastUpgrade?.(from !== to);
-  const found = await readProgramVersion({ host, product, program });
+  const found = await readProgramVersion({ host, product, program }, { user: null, seconds: 60, runsScripts: true });
   if (found === null || (found.version !== null && compareVersions(found.version, to) === 0)) return;
   const problem =
     found.version === null ? `does not tell its version (${found.said})` : `is version ${found.version}, not ${to}`;
