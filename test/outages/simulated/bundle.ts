@@ -27,6 +27,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'sites/lock.ts': ['lockHosts'],
     'sites/record-places.ts': ['placesBeside', 'sharedPlaceOf'],
     'sites/addresses.ts': ['readNetwork'],
+    'sites/examine/ask-program.ts': ['askProgram'],
     'operations/rejoin/lift-blocks.ts': ['findBlocks', 'liftBlocks', 'liftBlocksOn'],
   },
   'servers.ts': {

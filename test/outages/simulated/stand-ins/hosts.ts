@@ -4,6 +4,7 @@ import { MACHINE_ABILITIES } from '../../../../src/engine/sites/abilities.ts';
 import type * as addresses from '../../../../src/engine/sites/addresses.ts';
 import { type Host, HostError, type Orchestrator, type Reach } from '../../../../src/engine/sites/host.ts';
 import { type Holder, lockEach, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
+import type * as asking from '../../../../src/engine/sites/examine/ask-program.ts';
 import type * as named from '../../../../src/engine/sites/named-hosts.ts';
 import type * as places from '../../../../src/engine/sites/record-places.ts';
 import type { HostLock, RecordPlace } from '../../../../src/engine/sites/transport.ts';
@@ -61,13 +62,16 @@ function openHost(name: string): Host {
     ...host,
     abilities: MACHINE_ABILITIES,
     ...(stage().world.inPods && { orchestrator: orchestratorOf(host) }),
-    // The only scripts that get here check the login, and ask the installed program for its version.
-    run: () => lookAt(host, ({ installed }) => ({ code: 0, stdout: installed, stderr: '' })),
+    // The only script that gets here checks the login.
+    run: () => lookAt(host, () => ({ code: 0, stdout: '', stderr: '' })),
     forward: async (address) => address,
     reach: (address) => lookAt(host, (machine) => reach(machine, address)),
     close: async () => {},
   };
 }
+
+export const askProgram: typeof asking.askProgram = (host) =>
+  lookAt(host, ({ installed }) => ({ code: 0, stdout: installed, stderr: '' }));
 
 export const openNamedHosts: typeof named.openNamedHosts = async (names) => {
   const pods = stage().world.machines.flatMap(({ name, pod }) => (pod === 'scaled-away' ? [] : name));

@@ -98,7 +98,7 @@ describe('doctor host compares the settings with the data', function () {
   it('the program of a unit, and damage that keeps the server from starting', async () => {
     // A stand-in that only prints a version.
     const host = configure({
-      'bin/etcd': '#!/bin/sh\necho "etcd Version: 3.4.23"\n',
+      'bin/etcd': '#!/bin/sh\n[ "$1" = --version ] && echo "etcd Version: 3.4.23"\n',
       'etcd.service': '[Service]\nExecStart=@/bin/etcd --data-dir @/data\n',
     });
     fs.chmodSync(host.at('bin/etcd'), 0o755);
