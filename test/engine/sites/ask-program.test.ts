@@ -3,12 +3,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { askProgram } from '../../../src/engine/sites/examine/ask-program.ts';
 import { LOCAL_HOST } from '../../../src/engine/sites/servers/local-server.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('a program that is asked for its version', () => {
   let directory: string;
   before(() => void (directory = temporaryDirectory('raft-inspector-ask-')));
   after(() => fs.rmSync(directory, { recursive: true }));
+  onlyOnLinux(HOST_SCRIPTS);
 
   async function ask(text: string, runsScripts: boolean): Promise<[number, string]> {
     const file = path.join(directory, 'server');
