@@ -9,6 +9,7 @@ describe('the commands in a hint', () => {
     const texts = {
       'See who is up: raft-inspector member list': `See who is up: raft-inspector member list ${flags}`,
       'Compare raft-inspector doctor with the plan': `Compare raft-inspector doctor ${flags} with the plan`,
+      'Finish it with raft-inspector upgrade run --to 1.21.4': `Finish it with raft-inspector upgrade run --to 1.21.4 ${flags}`,
       'Wait: raft-inspector member wait n1.dc --timeout 5m. Then go on': `Wait: raft-inspector member wait n1.dc --timeout 5m ${flags}. Then go on`,
     };
     for (const [text, named] of Object.entries(texts)) assert.equal(nameCluster(text, connection), named);

@@ -25,6 +25,7 @@ const WITH_ARGUMENTS: readonly CommandId[] = [
   'member wait',
   'snapshot save',
   'upgrade plan',
+  'upgrade run',
 ];
 
 const COMMANDS = new RegExp(
