@@ -57,6 +57,15 @@ describe('the runner of the tests', () => {
     assert.equal(chooseNext([FOUR], [ONE, TWO, THREE], idle!), FOUR);
   });
 
+  it('adds no row beside the beds while those have more work left than the others', () => {
+    const [longBed, shortBed, other] = parseTable('release hosts 900 0 a\nrelease hosts 100 0 b\nrelease cpu 200 0 c');
+    const idle = { cores: 2, idleCores: 1 };
+    assert.equal(chooseNext([longBed!, other!], [ONE, TWO], idle), other);
+    assert.equal(chooseNext([longBed!, other!], [ONE, TWO, THREE], idle), undefined);
+    assert.equal(chooseNext([shortBed!, other!], [ONE, TWO, THREE], idle), other);
+    assert.equal(chooseNext([shortBed!, other!], [ONE, TWO, THREE, FOUR], idle), other);
+  });
+
   it('starts the rows that have no measured time first', () => {
     const [newBed, newRow] = parseTable('release hosts 0 0 five\nrelease cpu 0 0 six') as [Row, Row];
     const machine = { cores: 2, idleCores: 1 };

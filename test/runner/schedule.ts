@@ -16,10 +16,13 @@ export interface Machine {
 }
 
 const longestFirst = (rows: readonly Row[]): Row[] => rows.toSorted((a, b) => b.seconds - a.seconds);
+const sumSeconds = (rows: readonly Row[]): number => rows.reduce((sum, { seconds }) => sum + seconds, 0);
 
 /**
  * The row to start now, if any. Beds take longest, so their places are always filled, and one other row runs beside
- * them. Most tests of servers wait much of the time, so further rows start as long as the processor is idle.
+ * them. Most tests of servers wait much of the time, so further rows start while the processor is idle. They do so only
+ * if the beds would otherwise finish first, because a long row that starts during a short pause of the beds slows them
+ * until it ends.
  */
 export function chooseNext(waiting: readonly Row[], running: readonly Row[], machine: Machine): Row | undefined {
   // A row that has not been measured may be the longest.
@@ -29,7 +32,9 @@ export function chooseNext(waiting: readonly Row[], running: readonly Row[], mac
   if (bed !== undefined && beds < BEDS_AT_A_TIME) return bed;
   const isUnderused = running.length === beds || running.length < machine.cores;
   const hasRoom = machine.idleCores >= IDLE_CORES && running.length < ROWS_FOR_A_CORE * machine.cores;
-  return isUnderused || hasRoom ? ordered.find((row) => !needsBed(row)) : undefined;
+  const otherSeconds = sumSeconds(waiting.filter((row) => !needsBed(row))) / (running.length - beds);
+  const areBedsAhead = sumSeconds(waiting.filter(needsBed)) / BEDS_AT_A_TIME <= otherSeconds;
+  return isUnderused || (hasRoom && areBedsAhead) ? ordered.find((row) => !needsBed(row)) : undefined;
 }
 
 export async function runOverlapping(rows: readonly Row[], run: (row: Row) => Promise<void>): Promise<void> {
@@ -73,7 +78,7 @@ export function takeShard(rows: readonly Row[], number: number, count: number): 
 
 /** The least time that these rows can take on two cores, by their measured times. */
 export function estimateSeconds(rows: readonly Row[]): number {
-  const sum = (numbers: number[]): number => numbers.reduce((total, each) => total + each, 0);
-  const onBeds = sum(rows.filter(needsBed).map(({ seconds }) => seconds)) / BEDS_AT_A_TIME;
-  return Math.max(onBeds, sum(rows.map(({ cpuSeconds }) => cpuSeconds)) / 2, ...rows.map(({ seconds }) => seconds));
+  const onBeds = sumSeconds(rows.filter(needsBed)) / BEDS_AT_A_TIME;
+  const onCores = rows.reduce((sum, { cpuSeconds }) => sum + cpuSeconds, 0) / 2;
+  return Math.max(onBeds, onCores, ...rows.map(({ seconds }) => seconds));
 }
