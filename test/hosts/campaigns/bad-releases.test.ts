@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { useBed } from '../bed/bed.ts';
+import { startClient } from '../backup-helpers.ts';
+import { useBed, waitFor } from '../bed/bed.ts';
 import {
   bedWithReleases,
   FLAWS,
@@ -44,6 +45,13 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
         assert.equal((await bed().root(n, read)).trim(), `/opt/${release}/${product}\n/opt/${release}/${product}`);
     }
 
+    /** The tests leave more than ten thousand keys, and `readAll` asks Vault and Nomad for each one separately. */
+    async function listMarks(): Promise<string[]> {
+      const list = async (): Promise<string[]> =>
+        JSON.parse((await startClient(bed(), 'list', { prefix: 'mark-' }).ended).stdout);
+      return (await waitFor('the keys', list)).filter((key) => key.startsWith('mark-'));
+    }
+
     for (const flaw of FLAWS)
       it(`stops a release that ${flaw}, and takes it back`, async () => {
         await planFlaw(bed(), flaw);
@@ -71,7 +79,7 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
 
     it('installs a good release once, and then goes back only through the printed restore', async () => {
       await planFlaw(bed(), null);
-      await bed().put('before', 'kept');
+      await bed().put('mark-before', 'kept');
       const line = await upgradeLine();
       let done!: Typed;
       const written = await whileWriting(bed(), async () => void (done = await type(bed(), line)));
@@ -88,11 +96,10 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
       assert.deepEqual(listLocalSnapshots(bed()), []);
       const refused = await type(bed(), `raft-inspector upgrade abort --roll-back ${typedFlags(bed())}`);
       assert.match(refused.problem, /^no-way-back/, refused.said);
-      await bed().put('after', 'lost');
+      await bed().put('mark-after', 'lost');
       await Promise.all(bed().members.map((n) => bed().root(n, 'install-release old')));
       await previewAndExecute(bed(), refused.next[0]);
       await assertAllRun('old');
-      const keys = await bed().readAll(1);
-      assert.deepEqual([keys['before'], keys['after']], ['kept', undefined]);
+      assert.deepEqual(await listMarks(), ['mark-before']);
     });
   });
