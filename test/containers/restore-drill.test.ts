@@ -33,6 +33,16 @@ async function countStrangers(machine: Machine, { members }: ContainerCluster): 
   return async () => (await inEach('-vxnL', 'INPUT', '6')).reduce((sum, line) => sum + Number.parseInt(line, 10), 0);
 }
 
+/**
+ * Follows the advice of docs/reference/containers.md. With netavark 1.4, a bridge takes the lowest MAC address of its
+ * ports, so production can lose its gateway whenever another container joins or leaves the network.
+ */
+async function pinBridgeAddress(machine: Machine, network: string): Promise<void> {
+  const bridge = (await machine.engine('network', 'inspect', '--format={{.NetworkInterface}}', network)).trim();
+  const address = (await machine.run('cat', `/sys/class/net/${bridge}/address`)).trim();
+  await machine.run('ip', 'link', 'set', bridge, 'address', address);
+}
+
 async function listVolumes(machine: Machine, { members }: ContainerCluster): Promise<string[]> {
   const names = members.map(({ container }) => container);
   return (await machine.engine('volume', 'inspect', '--format={{.Mountpoint}}', ...names)).trim().split('\n');
@@ -85,6 +95,7 @@ for (const engine of ['docker', 'podman'] as const)
 
     before(async () => {
       production = await new EtcdContainers(bed(), await onOneMachine(machine(), 'shop', 2379)).start();
+      if (engine === 'podman') await pinBridgeAddress(machine(), 'shop');
       await production.put('secret', MARKER);
       writer = (async () => {
         // oxlint-disable-next-line no-unmodified-loop-condition -- The hook below ends it.
