@@ -4,7 +4,8 @@ import { CLEAR_FORECAST, type Forecast, mergeForecasts } from '../../model/forec
 import { productNamed } from '../../products/index.ts';
 import { checkCommand } from './check-command.ts';
 
-const ASK_MS = 5000;
+/** The servers share this time, and each may need a new tunnel and a TLS handshake. */
+const ASK_MS = 15_000;
 
 /** A forecast as it appears in JSON. An obstacle has the fields of the error with which it would end the command. */
 export interface ForecastReport extends Omit<Forecast, 'obstacles'> {
@@ -42,9 +43,12 @@ export async function runChecks(checks: readonly (() => Promise<Partial<Forecast
  */
 export type Unsealer = { readonly by: 'flag'; readonly command: string | undefined } | { readonly by: 'hook' | 'hand' };
 
-/** Asks the cluster whether its servers need keys after a start, and checks the command that gives them. */
+/**
+ * Asks the cluster whether its servers need keys after a start, and checks the command that gives them. If none of them
+ * answers, they may need keys.
+ */
 export async function forecastUnsealing(cluster: LiveCluster, unsealer: Unsealer): Promise<Partial<Forecast>> {
-  const keys = (await cluster.unsealKeysNeeded?.({ timeoutMs: ASK_MS })) ?? 0;
+  const keys = cluster.unsealKeysNeeded === undefined ? 0 : await cluster.unsealKeysNeeded({ timeoutMs: ASK_MS });
   if (keys === 0) return CLEAR_FORECAST;
   if (unsealer.by === 'flag' && unsealer.command !== undefined)
     return checkCommand(unsealer.command, { what: '--unseal-command', isSecret: true });
@@ -53,7 +57,10 @@ export async function forecastUnsealing(cluster: LiveCluster, unsealer: Unsealer
     hook: 'Unless your command unseals it, have them at hand, because the run waits for you.',
     hand: 'Have them at hand.',
   };
-  const need = keys === 1 ? '1 key' : `${keys} keys`;
   const { title } = productNamed(cluster.kind);
-  return { warnings: [`Each server of ${title} is sealed after its start, and needs ${need}. ${advice[unsealer.by]}`] };
+  const need =
+    keys === null
+      ? `${title} did not say how it is sealed, so each server may need keys after its start.`
+      : `Each server of ${title} is sealed after its start, and needs ${keys === 1 ? '1 key' : `${keys} keys`}.`;
+  return { warnings: [`${need} ${advice[unsealer.by]}`] };
 }

@@ -8,6 +8,7 @@ import { InspectorError } from '../../../../../src/engine/errors.ts';
 import type { LiveCluster } from '../../../../../src/engine/live/cluster.ts';
 import type { Connection } from '../../../../../src/engine/live/connection.ts';
 import { isTransient } from '../../../../../src/engine/live/failures.ts';
+import { forecastUnsealing } from '../../../../../src/engine/operations/steps/forecasts.ts';
 import type { HashicorpKind } from '../../../../../src/engine/products/hashicorp/live/api.ts';
 import { openHashicorpCluster } from '../../../../../src/engine/products/hashicorp/live/hashicorp-cluster.ts';
 import { setTimeLimit } from '../../../../../src/engine/system/time-limit.ts';
@@ -207,6 +208,18 @@ describe('answers of Consul, Nomad and Vault', () => {
       assert.match((await checkRights(denied, await denied.memberList(ASK), 5000)).checks[0]?.detail ?? '', /too few/);
       for (const cluster of [await consul('1.19.2', true), await consul('1.14.0', false)])
         await cluster.checkMayOperate?.(ASK);
+    });
+
+    it('a Vault that does not say how it is sealed may need keys, and its unseal command is checked', async () => {
+      const vault = async (reply: Reply): Promise<LiveCluster> =>
+        open('vault', await serve((path) => (path.endsWith('seal-status') ? reply : undefined)));
+      const missing = { by: 'flag', command: '/no/unseal.sh' } as const;
+      const silent = await vault([504, 'Gateway Timeout']);
+      const { warnings } = await forecastUnsealing(silent, { by: 'flag', command: undefined });
+      assert.match(warnings?.join() ?? '', /did not say how it is sealed.*--unseal-command/);
+      assert.equal((await forecastUnsealing(silent, missing)).obstacles?.length, 1);
+      const automatic = await forecastUnsealing(await vault([200, { recovery_seal: true, t: 3 }]), missing);
+      assert.deepEqual([automatic.obstacles, automatic.warnings], [[], []]);
     });
   });
 });
