@@ -125,7 +125,7 @@ class SudoPasswords {
     if (refusal === null || acceptedAt.has(destination)) return;
     if (refusal.by.destination === destination) throw passwordRefused(name, refusal.words, password.remedy);
     const message = `the password for sudo was not tried on ${name}, because ${refusal.by.name} has refused it`;
-    throw new HostError(name, 'sudo', message, password.remedy);
+    throw new RefusedPasswordError(name, message, password.remedy);
   }
 
   private async read({ name }: Login): Promise<Verdicts> {
@@ -147,17 +147,23 @@ class SudoPasswords {
   }
 }
 
+/** sudo has refused the password, on this host or on another. */
+export class RefusedPasswordError extends HostError {
+  constructor(host: string, message: string, hint: string) {
+    super(host, 'sudo', message, hint);
+  }
+}
+
 function passwordWanted(name: string): HostError {
   const hint = 'Give it with --sudo-password-file <file>, or run the command on a terminal';
   return new HostError(name, 'sudo', `sudo on ${name} asks for a password`, hint);
 }
 
 function passwordRefused(name: string, words: string, remedy: string): HostError {
-  if (words === '') return new HostError(name, 'sudo', `sudo on ${name} does not accept the password`, remedy);
+  if (words === '') return new RefusedPasswordError(name, `sudo on ${name} does not accept the password`, remedy);
   const message = `sudo on ${name} was given the password, and refuses to run a shell (${words.replace(/\.$/, '')})`;
-  return new HostError(
+  return new RefusedPasswordError(
     name,
-    'sudo',
     message,
     `The user needs a rule such as "<user> ALL=(ALL) ALL" in its sudoers. ${remedy}`,
   );

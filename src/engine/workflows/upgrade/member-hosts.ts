@@ -8,6 +8,7 @@ import { findServer } from '../../sites/platforms.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer, ServerHints } from '../../sites/servers/find-server.ts';
 import type { FoundServers } from '../../sites/servers/usable-servers.ts';
+import { RefusedPasswordError } from '../../sites/sudo-password.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 
 type NamedHosts = FoundServers & { readonly access: ClusterAccess; readonly hints: ServerHints };
@@ -41,7 +42,10 @@ export class MemberHosts {
     return found.isKnown && found.value !== null ? this.latest(found.value.server) : null;
   }
 
-  /** @throws {RefusedError} Unless the member has a host, and a service that stops and starts it. */
+  /**
+   * @throws {RefusedError} Unless the member has a host, and a service that stops and starts it.
+   * @throws {RefusedPasswordError} If that may be why it has no host.
+   */
   serverOf(id: string): HostServer {
     const { unusable } = this.named;
     const name = this.plan.members.find((member) => member.id === id)?.name ?? id;
@@ -49,6 +53,9 @@ export class MemberHosts {
     if (!found.isKnown)
       throw new RefusedError('no-host', found.reason, 'Name each host once, and give each server its own name and id');
     const server = found.value?.server;
+    // Which hosts were reached before the refusal is a matter of timing, and must not change the exit code.
+    const refusal = unusable.find(({ error }) => error instanceof RefusedPasswordError);
+    if (server === undefined && refusal !== undefined) throw refusal.error;
     if (server === undefined)
       throw new RefusedError(
         'no-host',
