@@ -9,7 +9,7 @@ const EVENTS_PER_SEED = 5_000_000 / 400;
 
 describe('simulator campaign', () => {
   it(`${SEEDS} seeds keep I1 to I24, meet every fault, and recovery tells the truth`, async function () {
-    this.timeout(Math.max(600_000, SEEDS * 3_000));
+    this.timeout(Math.max(600_000, SEEDS * 10_000));
     const report = await runInWorkers({ from: FROM, seeds: SEEDS, bugs: [] }, 2);
     const text = renderReport(report);
     assert.deepEqual(report.failures, [], text);
