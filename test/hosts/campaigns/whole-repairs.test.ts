@@ -113,7 +113,8 @@ async function startKeyService(bed: Bed): Promise<string> {
 describe('a Vault with auto-unseal', function () {
   this.timeout(600_000);
   const bed = useBed({ product: 'vault', spares: 1, electionMs: 2000 });
-  const KEYS = /unseal it|unseal the|operator unseal|unseal keys/i;
+  // The evidence may quote Vault's own line about "stored unseal keys", which is not advice.
+  const KEYS = /unseal it|unseal the|operator unseal|(?<!stored )unseal keys/i;
   const port = (verb: string) => bed().root(3, `ip rule ${verb} priority 9 ipproto tcp sport 8201 blackhole`);
 
   before(async () => {
