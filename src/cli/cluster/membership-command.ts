@@ -16,8 +16,7 @@ import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { Reached } from '../../engine/live/membership-rules.ts';
 import { fitChanges, joinSettings, startCommand } from '../../engine/operations/members/join-settings.ts';
-import { unlessFailed } from '../../engine/live/failures.ts';
-import { memberNamed, type MemberList, nameOf } from '../../engine/live/member-list.ts';
+import { memberNamed, type MemberList } from '../../engine/live/member-list.ts';
 import {
   type MemberDiff,
   type MembershipPlan,
@@ -48,8 +47,8 @@ import {
   withFlags,
 } from '../../engine/model/command.ts';
 import { planFiles } from '../../engine/operations/install/case/case-files.ts';
-import { withinTimeLimit } from '../../engine/system/time-limit.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { warnOfFailedVoters } from '../../engine/workflows/membership/failed-voters.ts';
 import { withRecordedRemoval } from '../../engine/cluster/changes.ts';
 import type { ChangeRecord } from '../../engine/model/change-record.ts';
 import type { Intent } from '../../engine/operations/change/change.ts';
@@ -98,7 +97,6 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
 
 /** The time for each step on a host. A new member has to receive all the data. */
 const HOST_TIMEOUT_MS = 10 * 60_000;
-const LAST_LOOK_MS = 5000;
 
 export const membershipFlags = { ...changeFlags, ...liveFlags };
 
@@ -206,9 +204,10 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       },
     }).finally(() => journal?.close());
     this.clearProgress();
+    const failed = await warnOfFailedVoters(opened.cluster, plan, run.failure === null);
+    const whole = { ...run, warnings: [...run.warnings, ...failed] };
     if (run.failure !== null)
-      return withFailure(buildAnswer(planned, 'partial', [again], run, journal?.file), run.failure);
-    const whole = { ...run, warnings: [...run.warnings, ...(await warnOfFailedVoters(opened))] };
+      return withFailure(buildAnswer(planned, 'partial', [again], whole, journal?.file), run.failure);
     return buildAnswer(planned, 'done', nextCommands({}, opened, run.given), whole, journal?.file);
   }
 
@@ -370,17 +369,6 @@ function warnOfRejoin({ members }: MembershipPlan, kind: ClusterKind): Finding[]
   const leaving = members.find(({ sign, healthy }) => sign === '-' && healthy);
   if (fix === null || leaving === undefined) return [];
   return [finding('still-running', 'warn', `${leaving.name} cannot be removed while it runs`, { fix })];
-}
-
-/** A change on hosts takes long enough for another voter to fail, and goes on as long as there is a majority. */
-async function warnOfFailedVoters({ cluster }: OpenedCluster): Promise<Finding[]> {
-  // The last look must not use up the time of a change that is done.
-  const list = await unlessFailed(cluster.memberList({ timeoutMs: withinTimeLimit(2 * LAST_LOOK_MS) / 2 }));
-  if (list?.leader == null) return [];
-  const fix = 'Start it, or replace it';
-  return list.members
-    .filter(({ role, healthy, isUnknown }) => role === 'voter' && !healthy && isUnknown !== true)
-    .map(({ id }) => finding('member-down', 'warn', `the voter ${nameOf(list, id)} is down`, { fix }));
 }
 
 /** Tells the operator to start the new member, if the change waits for it. Returns what the result has yet to show. */
