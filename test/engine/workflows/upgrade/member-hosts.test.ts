@@ -3,6 +3,7 @@ import { HostError } from '../../../../src/engine/sites/host.ts';
 import { RefusedPasswordError } from '../../../../src/engine/sites/sudo-password.ts';
 import { MemberHosts } from '../../../../src/engine/workflows/upgrade/member-hosts.ts';
 
+// The plan and the hosts are stand-ins. On the bed of test/hosts/sudo-password.test.ts, this order comes only by chance.
 describe('a member of an upgrade that has no usable host', () => {
   const plan: any = { members: [{ id: '1', name: 'one', address: 'https://one.invalid:2380' }] };
   const identify = (...errors: HostError[]): Promise<MemberHosts> =>
