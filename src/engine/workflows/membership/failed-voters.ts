@@ -12,7 +12,7 @@ const LAST_LOOK_MS = 20_000;
 const ASK_MS = 8000;
 
 /**
- * Names the voters that are down after a change.
+ * Names the voters that are down after a change, and the members that the cluster has dropped by itself meanwhile.
  * @param isDone If it is not, only those are named that were healthy before it, and that it has not touched.
  */
 export async function warnOfFailedVoters(
@@ -35,8 +35,16 @@ export async function warnOfFailedVoters(
     plan.members.some((member) => member.id === id && member.healthy) &&
     plan.steps.every(({ target }) => target !== id);
   const fix = 'Start it, or replace it';
-  return list.members
+  const down = list.members
     .filter(({ role, healthy, isUnknown }) => role === 'voter' && !healthy && isUnknown !== true)
     .filter(({ id }) => isDone || isBystander(id))
     .map(({ id }) => finding('member-down', 'warn', `the voter ${nameOf(list, id)} is down`, { fix }));
+  const dropped = plan.members
+    .filter(({ id }) => isBystander(id) && list.members.every((member) => member.id !== id))
+    .map(({ name }) =>
+      finding('member-down', 'warn', `${name} has left the cluster during the change`, {
+        fix: 'Find out why it has failed, and start it or add another member',
+      }),
+    );
+  return [...down, ...dropped];
 }

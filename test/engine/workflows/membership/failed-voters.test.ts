@@ -25,6 +25,10 @@ describe('the last look after a change of the members', () => {
     assert.deepEqual(await look(true, null, { leader: null, members }, { leader: '2', members }), ['n1', 'n3', 'n4']);
   });
 
+  it('names a member that the cluster has dropped, and not the one that was to be removed', async () => {
+    assert.deepEqual(await look(true, { leader: '2', members: [voter('2', true)] }), ['n1']);
+  });
+
   it('says so if none comes', async () => {
     assert.deepEqual(await look(true), ['voters-unchecked']);
   });
