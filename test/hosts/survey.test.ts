@@ -83,7 +83,11 @@ describe('the survey of etcd hosts', function () {
   it('reaches servers that listen on their loopback only, and stores no key', async () => {
     await Promise.all(
       bed().members.map(async (n) => {
-        await bed().root(n, `echo ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379 >> /etc/default/etcd`);
+        // A server that still advertised its other address would shut its clients out, which doctor reports.
+        await bed().root(
+          n,
+          `printf 'ETCD_%s_CLIENT_URLS=https://127.0.0.1:2379\\n' LISTEN ADVERTISE >> /etc/default/etcd`,
+        );
         await bed().powerOff(n);
         await bed().powerOn(n, { services: false });
         await bed().startService(n);
