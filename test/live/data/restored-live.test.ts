@@ -53,13 +53,14 @@ describe('live: what a shipper takes for a new timeline', function () {
       trio.endpoints[states.findIndex(({ leader, header }) => leader !== header.member_id)]!,
     ];
     shipper = new RunningShipper({ ...store, words }, at('repo'));
-    // Its snapshot is not usable before the first write.
-    await shipper.event('problem', 'snapshot');
-    await until('a write', () => store!.put('app/first', 'x'));
     await shipper.event('snapshot');
+    await until('a write', () => store!.put('app/first', 'x'));
     for (let count = 0; count < 80; count++) await store.swap('app/first', 'y', false);
     await shipper.catchUp();
     assert.deepEqual(tool(['snapshot', 'save', '--repo', at('repo'), ...words]).findings, []);
-    assert.deepEqual(listTimelines(), [1, 1]);
+    // The shipper takes a further snapshot when it meets the entry that sets the version of the cluster.
+    const timelines = listTimelines();
+    assert.ok(timelines.length >= 2);
+    assert.deepEqual([...new Set(timelines)], [1]);
   });
 });
