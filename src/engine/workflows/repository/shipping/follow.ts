@@ -355,7 +355,7 @@ function isLeaseHeld(error: unknown): error is RefusedError {
   return error instanceof RefusedError && error.rule === 'shipper-running';
 }
 
-/** A snapshot can arrive damaged, and one of etcd 3.4 is not usable before the first write. */
+/** A snapshot can arrive damaged, and the next one may be intact. */
 export function isMistake(error: InspectorError): boolean {
   return !isTransient(error) && !(error instanceof CorruptDataError);
 }
