@@ -6,9 +6,11 @@ import { formatPeer, listMembers, readServedKeys, writeKey } from '../../outages
 import { checkGivenUp, execute, itAfter, listMissingKeys, playEvents } from '../../outages/real/directed.ts';
 import { OLD_SNAPSHOT } from '../../outages/real/events.ts';
 import { isPassed } from '../../outages/real/judge.ts';
+import { repairNetwork } from '../../outages/real/network.ts';
 import { type Observation, observeUntil, renderObservation } from '../../outages/real/observe.ts';
 import { repairAndJudge } from '../../outages/real/play.ts';
 import { killServer } from '../../outages/real/servers.ts';
+import type { Stage } from '../../outages/real/stage.ts';
 import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
 import { parseStory } from '../../outages/story.ts';
 import { waitFor } from '../bed/bed.ts';
@@ -89,6 +91,16 @@ itAfter(
   },
 );
 
+/** Forces an old copy on host 2, which member 1 then follows, although it has applied later writes. */
+async function restoreBesideFollower(stage: Stage): Promise<void> {
+  await playEvents(stage, 'cut:1,restore:2,write');
+  // Member 1 could win an election unless the new history is of a later term than its own log.
+  for (let round = 0; round < 3; round++) await playEvents(stage, 'crash:2,start:2,write');
+  await repairNetwork(stage);
+  const hasJoined = async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1));
+  await waitFor('the follower to join it', hasJoined, 90_000);
+}
+
 // Consul 1.8 has no pre-vote, so there the follower often deposes the forced leader instead.
 itAfter(
   { product: 'nomad' },
@@ -97,12 +109,7 @@ itAfter(
   async (stage) => {
     const { bed } = stage;
     const overwritten = stage.ledger.acknowledged[9]!;
-    await playEvents(stage, 'restore:2');
-    await waitFor(
-      'the follower to join it',
-      async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1)),
-      90_000,
-    );
+    await restoreBesideFollower(stage);
     await playEvents(stage, 'busy');
     // A follower that is only behind has other keys too, and that proves nothing.
     const newest = stage.ledger.acknowledged.at(-1)!;
@@ -126,10 +133,7 @@ itAfter(
 );
 
 itAfter({ product: 'nomad' }, '3/lag:2,lag:3', 'finds different data when all members look well', async (stage) => {
-  // Without a majority, the member that has applied the later writes cannot win against the restored one.
-  await playEvents(stage, 'restore:2');
-  const hasJoined = async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1));
-  await waitFor('the follower to join it', hasJoined, 90_000);
+  await restoreBesideFollower(stage);
   await playEvents(stage, 'busy,wipe:3,start:3');
   await stage.bed.waitHealthy();
   const seen = await observeUntil(stage, 20_000, ({ differs }) => differs);
@@ -195,6 +199,7 @@ itAfter(
 
 for (const [product, story] of [
   ['etcd', '3/lag:3,cut:1,clone:3:1,start:3'],
+  ['etcd', '3/lag:3,clone:3:1,wipe:1,start:3'],
   ['etcd', '3/rename:2:1,wipe:3'],
   ['etcd', '3/cut:3,baddb:3'],
   ['etcd', '3/slow:1,slow:2,slow:3'],
