@@ -1,7 +1,7 @@
 import type { Contents } from '../../live/cluster.ts';
 import type { LiveMember, MemberList } from '../../live/member-list.ts';
 import type { MemberInfo } from '../../model/member-report.ts';
-import { findExpectedMember, placeMembers, provenMember } from '../identify.ts';
+import { findExpectedMember, identify, isAtAddress, placeMembers, provenMember } from '../identify.ts';
 import { type HostFacts, provenCluster } from '../view.ts';
 import type { DiskFacts, RankingFacts } from './facts.ts';
 
@@ -83,9 +83,23 @@ export function findCopies(
   disks: ReadonlyMap<HostFacts, ReadDisk>,
 ): HostFacts[] {
   const claimants = hosts.map((host) => ({ ...host, host, storedId: disks.get(host)?.evidence.report.memberId }));
-  return [...placeMembers(members, claimants).values()]
-    .filter(({ basis, original }) => basis === 'id' && original !== undefined)
-    .flatMap(({ servers, original }) => servers.filter((server) => server !== original).map(({ host }) => host));
+  const placed = placeMembers(members, claimants);
+  // The member's own host shows no id if its data is lost or is to be replaced, but it still has the address.
+  const isAwayFromOwnHost = (member: LiveMember, server: HostFacts): boolean =>
+    member.healthy &&
+    server.state?.memberId === member.id &&
+    server.identity.address !== null &&
+    !isAtAddress(server, member) &&
+    claimants.some((other) => {
+      const match = identify(members, other);
+      const isThere = match.isKnown && match.value?.member === member && match.value.basis === 'address';
+      return isThere && provenCluster(other) === null;
+    });
+  return members.flatMap((member) => {
+    const { basis, servers = [], original } = placed.get(member.id) ?? {};
+    if (basis !== 'id' || original === undefined) return [];
+    return servers.filter((server) => server !== original || isAwayFromOwnHost(member, server)).map(({ host }) => host);
+  });
 }
 
 export function votersOn({ evidence }: DiskFacts): MemberInfo[] {
