@@ -84,21 +84,26 @@ export function findCopies(
 ): HostFacts[] {
   const claimants = hosts.map((host) => ({ ...host, host, storedId: disks.get(host)?.evidence.report.memberId }));
   const placed = placeMembers(members, claimants);
-  // The member's own host shows no id if its data is lost or is to be replaced, but it still has the address.
-  const isAwayFromOwnHost = (member: LiveMember, server: HostFacts): boolean =>
-    member.healthy &&
-    server.state?.memberId === member.id &&
-    server.identity.address !== null &&
-    !isAtAddress(server, member) &&
-    claimants.some((other) => {
-      const match = identify(members, other);
-      const isThere = match.isKnown && match.value?.member === member && match.value.basis === 'address';
-      return isThere && provenCluster(other) === null;
-    });
   return members.flatMap((member) => {
     const { basis, servers = [], original } = placed.get(member.id) ?? {};
     if (basis !== 'id' || original === undefined) return [];
-    return servers.filter((server) => server !== original || isAwayFromOwnHost(member, server)).map(({ host }) => host);
+    const isCopy = (server: HostFacts): boolean =>
+      server !== original || (runsElsewhere(member, server) && hasIdleHost(member, members, claimants));
+    return servers.filter(isCopy).map(({ host }) => host);
+  });
+}
+
+function runsElsewhere(member: LiveMember, server: HostFacts): boolean {
+  const isMember = member.healthy && server.state?.memberId === member.id;
+  return isMember && server.identity.address !== null && !isAtAddress(server, member);
+}
+
+/** A member's own host shows no id if its data is lost or is to be replaced, but it still has the address. */
+function hasIdleHost(member: LiveMember, members: readonly LiveMember[], hosts: readonly HostFacts[]): boolean {
+  return hosts.some((host) => {
+    const match = identify(members, host);
+    const isThere = match.isKnown && match.value?.member === member && match.value.basis === 'address';
+    return isThere && provenCluster(host) === null;
   });
 }
 
