@@ -45,6 +45,21 @@ function closePorts(bed: Bed, n: number, verb: 'add' | 'del', ...ports: number[]
 const untilUnhealthy = (bed: Bed) =>
   waitFor('the others to miss it', () => assert.rejects(bed.installer.checkHealth(bed, bed.members)).then(() => true));
 
+/** With UDP left open the server stays healthy, as one with a closed port is for a part of the time. */
+function closedWhileHealthy(product: 'consul' | 'nomad', port: number): Breakage {
+  const rule = (verb: string) => (bed: Bed) =>
+    bed.root(3, `ip rule ${verb} priority 9 ipproto tcp sport ${port} blackhole`);
+  return {
+    cause: 'cut-off',
+    title: 'its port for gossip is closed while the others call it healthy',
+    products: [product],
+    make: (bed) => bed.waitHealthy().then(() => rule('add')(bed)),
+    says: new RegExp(`from ${product}-1 to ${product}-3 at [\\d.]+:${port} gets no answer`),
+    fails: 'members',
+    byHand: rule('del'),
+  };
+}
+
 /** A fault that shows on the port of the leader, whichever host that is. */
 function closedOnLeader(product: 'vault' | 'consul', port: number): Breakage {
   let leader = 0;
@@ -106,6 +121,8 @@ export const SYMPTOMS: readonly Breakage[] = [
     says: /from consul-1 to consul-3 at [\d.]+:8301 gets no answer/,
     byHand: (bed) => closePorts(bed, 3, 'del', 8301),
   },
+  closedWhileHealthy('consul', 8301),
+  closedWhileHealthy('nomad', 4648),
   closedOnLeader('vault', 8201),
   closedOnLeader('consul', 8300),
   {

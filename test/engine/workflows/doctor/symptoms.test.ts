@@ -15,11 +15,25 @@ import { unreadableData } from '../../../../src/engine/workflows/doctor/host/mem
 
 describe('the connections between the servers', () => {
   /** Returns for a, b and c how many failures are charged to each. `failing` has pairs such as `a>c`. */
-  function charge(well: string, failing: string, more: Partial<TriedLink> = {}, targets = 'abc'): number[] {
+  function charge(
+    well: string,
+    failing: string,
+    more: Partial<TriedLink> = {},
+    targets = 'abc',
+    ofAll: Partial<TriedLink> = {},
+  ): number[] {
     const ends = [...'abc'].map((host) => ({ host, isWell: well.includes(host) }));
     const links = [...'abc'].flatMap((from) =>
       [...targets.replace(from, '')].map((to): TriedLink => {
-        const link = { from, to, address: `${to}:1`, port: 'raft', reach: 'open', isListening: true } as const;
+        const link = {
+          from,
+          to,
+          address: `${to}:1`,
+          port: 'raft',
+          reach: 'open',
+          isListening: true,
+          ...ofAll,
+        } as const;
         return failing.includes(`${from}>${to}`) ? { ...link, reach: 'silent', ...more } : link;
       }),
     );
@@ -42,6 +56,16 @@ describe('the connections between the servers', () => {
     assert.deepEqual(charge('ab', 'a>c', { isListening: false }), [0, 0, 1]);
     assert.deepEqual(charge('ab', 'a>c', { port: 'gossip', isListening: false }), [0, 0, 0]);
     assert.deepEqual(charge('ab', 'a>c', { reach: null }), [0, 0, 0]);
+  });
+
+  it('blames a server that is well only if no other one reaches its port for gossip, which works elsewhere', () => {
+    const gossip = { port: 'gossip' } as const;
+    const chargeGossip = (well: string, failing: string, more = {}) => charge(well, failing, more, 'abc', gossip);
+    assert.deepEqual(chargeGossip('abc', 'a>c b>c'), [0, 0, 2]);
+    assert.deepEqual(chargeGossip('abc', 'a>c'), [0, 0, 0]);
+    assert.deepEqual(chargeGossip('abc', 'a>c b>c', { isListening: false }), [0, 0, 0]);
+    assert.deepEqual(chargeGossip('abc', 'a>b a>c b>a b>c c>a c>b'), [0, 0, 0]);
+    assert.deepEqual(chargeGossip('c', 'a>c b>c'), [1, 1, 0]);
   });
 
   it('calls a stopped server cut off only if it reaches none of the others', () => {

@@ -37,7 +37,8 @@ export function isBroken({ reach, port, isListening }: TriedLink): boolean {
 /** A failed connection is charged to the end that is cut off from all others, or else to each end that is not well. */
 export function judgeLinks(own: LinkEnd, ends: readonly LinkEnd[], links: readonly TriedLink[]): LinkFindings {
   const mine = links.filter(({ from, to }) => from === own.host || to === own.host);
-  if (own.isWell || mine.length === 0) return { brokenLinks: [] };
+  if (own.isWell) return { brokenLinks: findClosedGossip(own, ends, links).map(describeLink) };
+  if (mine.length === 0) return { brokenLinks: [] };
   const isAtFault = (host: string): boolean =>
     ends.some((end) => end.host === host && !end.isWell) && isIsolated(host, links);
   const broken = mine
@@ -50,6 +51,18 @@ export function judgeLinks(own: LinkEnd, ends: readonly LinkEnd[], links: readon
     brokenLinks: isCalled || !reachesAny ? broken.map(describeLink) : [],
     linksTried: mine.some(({ reach }) => reach === null) ? 'partly' : 'all',
   };
+}
+
+/**
+ * A server whose port for gossip is closed is declared failed, announces itself again, and so is well part of the time.
+ * If no server can be reached at that port, gossip may use another network.
+ */
+function findClosedGossip(own: LinkEnd, ends: readonly LinkEnd[], links: readonly TriedLink[]): TriedLink[] {
+  const isWell = (host: string): boolean => ends.some((end) => end.host === host && end.isWell);
+  const tried = links.filter(({ from, port, reach }) => port === 'gossip' && reach !== null && isWell(from));
+  const incoming = tried.filter(({ to }) => to === own.host);
+  const isClosed = incoming.length > 1 && incoming.every(isBroken);
+  return isClosed && tried.some(({ reach }) => reach === 'open') ? incoming : [];
 }
 
 /** Whether all connections to one of its ports fail, or all that it opens to one port of the others. */

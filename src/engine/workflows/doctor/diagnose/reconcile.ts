@@ -95,10 +95,12 @@ function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string
  * host, or a stopped server that may have been retired, does not make the cluster unhealthy.
  */
 function correctMembers(found: Diagnosed): DoctorCheck[] {
-  return faultyServers(found).flatMap(({ host, server, isBlank, cause }) => {
+  return faultyServers(found).flatMap(({ host, server, isBlank, cause, member, failsRequests }) => {
     const isSpare = isBlank && (cause === NEVER_JOINED || server?.isRunning !== true);
     if (cause === OTHER_HISTORY) return wrong('members', `the data on ${host} has another history`, FOLLOW);
     if (!found.hasLeader || server === null || isSpare) return [];
+    if (cause === CUT_OFF && member?.healthy === true && failsRequests !== true)
+      return wrong('members', `${host} is healthy for now, but the others cannot reach its port for gossip`, FOLLOW);
     if (found.joinsByItself && failsToStart(server))
       return wrong('members', `the server on ${host} fails to start`, FOLLOW);
     return server.isRunning ? wrong('members', `${host} is running, but does not serve this cluster`, FOLLOW) : [];

@@ -169,7 +169,8 @@ function whileServing(findings: HostFindings, server: ServerFacts, list: MemberL
   if (closedAddress !== undefined)
     return { cause: causes.CLIENTS_SHUT_OUT, evidence: [`it advertises ${closedAddress}, and nothing listens there`] };
   const isOutside = list !== null && member === undefined;
-  if (brokenLinks.length > 0 && (isOutside || failsRequests === true))
+  const isCalledHealthy = list !== null && member?.healthy === true;
+  if (brokenLinks.length > 0 && (isOutside || isCalledHealthy || failsRequests === true))
     return { cause: causes.CUT_OFF, evidence: brokenLinks };
   // A member can receive entries and still not find its leader, which Consul and Nomad look up by gossip.
   const missesLeader = server.lastRun?.sightings.some(({ message }) => message.causes.includes(causes.MAJORITY_LOST));

@@ -21,17 +21,29 @@ export interface Peer {
   readonly isWell: boolean;
 }
 
-/** Tries every pair of which one is not well, so it tries nothing in a healthy cluster. */
+/** Tries every pair of which one is not well. Between servers that are well, it tries only the port for gossip. */
 export async function tryLinks(peers: readonly Peer[]): Promise<TriedLink[]> {
   const targets = peers.filter(({ server }) => EXPECTS_PEERS.includes(server.state?.state ?? ''));
   // The host of a stopped server still has its network. A stopped container has none.
   const sources = peers.filter(({ server, found }) => server.isRunning || found.host.abilities.sharesServerNetwork);
   const tries = targets.map(async (to) => {
-    const callers = sources.filter((from) => from !== to && !(from.isWell && to.isWell));
-    const ports = callers.length === 0 ? [] : await findPorts(to);
-    return Promise.all(ports.map((port) => tryPort(to, port, callers)));
+    const others = sources.filter((from) => from !== to);
+    const callers = others.filter((from) => !(from.isWell && to.isWell));
+    const wellCallers =
+      to.found.product.health.gossipPort === null ? [] : others.filter((from) => from.isWell && to.isWell);
+    const ports = callers.length + wellCallers.length === 0 ? [] : await findPorts(to);
+    return Promise.all([
+      ...ports.map((port) => tryPort(to, port, callers)),
+      ...ports.filter(({ port }) => port === 'gossip').map((port) => tryFromOneFirst(to, port, wellCallers)),
+    ]);
   });
   return (await Promise.all(tries)).flat(2);
+}
+
+/** The other callers are needed only if the first one fails, so a healthy cluster costs few connections. */
+async function tryFromOneFirst(to: Peer, port: PeerPort, callers: readonly Peer[]): Promise<TriedLink[]> {
+  const first = await tryPort(to, port, callers.slice(0, 1));
+  return first.some(isBroken) ? [...first, ...(await tryPort(to, port, callers.slice(1)))] : first;
 }
 
 type PeerPort = Pick<TriedLink, 'address' | 'port'>;
@@ -52,6 +64,7 @@ async function findPresentHost(host: Host, recorded: string): Promise<string | u
 }
 
 async function tryPort(to: Peer, port: PeerPort, callers: readonly Peer[]): Promise<TriedLink[]> {
+  if (callers.length === 0) return [];
   const mustListen = port.port === 'raft' && LISTENS.includes(to.server.state?.state ?? '');
   const [isListening, reaches] = await Promise.all([
     mustListen || reachFrom(to, port.address, FIRST_MS).then((reach) => reach === 'open'),
