@@ -22,7 +22,14 @@ export function possibleVoters({ members }: MemberList): LiveMember[] {
  * reports when a node regains the leadership.
  */
 export function hasStaleLeader(list: MemberList): boolean {
-  return list.leader !== null && !hasLiveLeader(list);
+  const leader = list.members.find(({ id }) => id === list.leader);
+  // A member with client URLs is asked there. If it has no position, it has not answered, and so has not called itself anything.
+  return leader?.healthy === false && (leader.clientUrls === undefined || leader.matchIndex !== null);
+}
+
+/** Whether the list of a cluster that has just proved its majority lacks members that must be working. */
+export function lacksAnswers(list: MemberList): boolean {
+  return !hasLiveLeader(list) || possibleVoters(list).length < list.quorum;
 }
 
 /** A leader whose autopilot is stuck waits for it when it steps down, and then answers nothing. Only a restart ends that. */

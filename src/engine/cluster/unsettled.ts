@@ -1,4 +1,5 @@
 import { quorumOf } from '../model/raft.ts';
+import { lacksAnswers } from './election.ts';
 import { findMember, groupClusters, type ServingCluster } from './situation/members.ts';
 import { type HostFacts, provenCluster } from './view.ts';
 import { hasMissedRequest } from '../live/endpoint-state.ts';
@@ -17,7 +18,7 @@ export function isUnsettled(hosts: readonly HostFacts[], named: number): boolean
   if (unconfirmed.length > 1 && unconfirmed.some(({ state }) => state?.isLeader)) return true;
   if (clusters.length === 0 && named === 1) return candidates.some(({ cluster }) => !cluster.isKnown);
   if (clusters.length === 0) return candidates.length >= quorumOf(named);
-  return clusters.some((cluster) => candidates.some((host) => isMissedBy(cluster, host)));
+  return clusters.some((cluster) => lacksAnswers(cluster.list) || candidates.some((host) => isMissedBy(cluster, host)));
 }
 
 /** Whether a server runs, and has said nothing that would keep it from serving. */

@@ -80,7 +80,7 @@ describe('a StatefulSet on three nodes', function () {
         assert.equal(data.situation, 'healthy', said);
         assert.doesNotMatch(said, /delete pvc/);
       };
-      await waitFor('the third pod to follow', isLeftAlone, 30_000);
+      await waitFor('the third pod to follow', isLeftAlone, 90_000);
       const { checks } = await operator.run<DoctorReport>('doctor').then(({ data }) => data);
       assert.match(checks.find(({ name }) => name === 'pods')?.detail ?? '', /lost contact with its node node-0/);
       await onLost((n) => bed().startKubelet(n));
