@@ -24,6 +24,11 @@ const REST_OF_ERROR = /\n\s*(?:\|[\s|]*|(?=\* |URL: |Code: |error=))/g;
 /** Whether a line has a message with which its product is known to end. */
 export type IsKnownEnd = (line: string) => boolean;
 
+/** Whether these lines say no more than that systemd has started a unit, and how it ended. */
+export function areOfSystemd(lines: readonly string[]): boolean {
+  return lines.every((line) => line.trim() === '' || OF_SYSTEMD.test(line));
+}
+
 /** Picks the record of a log that most likely says why a server ended, and shortens it. */
 export function reasonInLog(log: string | null, isKnownEnd: IsKnownEnd = () => false): string | null {
   const all = (log ?? '')

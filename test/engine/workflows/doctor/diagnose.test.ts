@@ -8,6 +8,7 @@ import { logRules as hashicorpRules } from '../../../../src/engine/products/hash
 import { diagnose } from '../../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { findCourse } from '../../../../src/engine/workflows/doctor/diagnose/facts.ts';
 import { judgeMounts } from '../../../../src/engine/workflows/doctor/host/server-checks.ts';
+import { reasonInLog } from '../../../../src/engine/sites/services/server-log.ts';
 import { scanLastRun } from '../../../../src/engine/workflows/doctor/log/last-run.ts';
 import { situationFor } from '../../cluster/described-hosts.ts';
 
@@ -183,6 +184,19 @@ describe('the diagnosis of doctor', () => {
     const limit = ['etcd.service: Scheduled restart job', 'etcd.service: Start request repeated too quickly.', failed];
     const log = ['Starting etcd.service', 'error: of a script', failed, ...limit].join('\n');
     assert.ok(scanLastRun(log, logRules, 'stopped').lines.includes('error: of a script'));
+  });
+
+  it('quotes an unknown error of a crash loop whose last round has no line of its own', () => {
+    const [starts, error] = ['Starting etcd.service - etcd...', 'error: of a script'];
+    const failed = ["etcd.service: Failed with result 'exit-code'.", 'Failed to start etcd.service - etcd.'];
+    const restarts = ['etcd.service: Scheduled restart job, restart counter is at 1.', 'Stopped etcd.service - etcd.'];
+    const reasonAfter = (...round: string[]) => {
+      const log = [starts, error, ...failed, ...restarts, ...round, ...failed].join('\n');
+      return reasonInLog(scanLastRun(log, logRules, 'stopped').lines.join('\n'));
+    };
+    assert.equal(reasonAfter(starts), error);
+    assert.equal(reasonAfter('error: another', starts), 'error: another');
+    assert.equal(reasonAfter(starts, 'another end'), 'another end');
   });
 
   it('reads a failure that journald has recorded before the start', () => {

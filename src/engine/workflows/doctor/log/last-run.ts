@@ -1,6 +1,7 @@
 // Finds and explains what a server has logged since its last start.
 import { START_FAILED } from '../../../model/causes.ts';
 import type { LogRules } from '../../../model/troubles.ts';
+import { areOfSystemd } from '../../../sites/services/server-log.ts';
 import { cleanLine, parseLine } from './line.ts';
 import { type ExplainedSighting, explainSightings } from './readings.ts';
 import { type LoggedError, LogScan } from './scan.ts';
@@ -51,13 +52,13 @@ export function scanLastRun(log: string, rules: LogRules | null, phase: Phase): 
   const isExplained = ({ sightings }: LastRun): boolean =>
     sightings.some(({ message }) => message.weight === 'fatal' && !isFallback(message));
   if (!last.hasFailed || isExplained(last)) return last;
-  // journald cannot assign a line to its unit if the process has already ended. An earlier round of the loop may have
-  // it.
+  // journald cannot assign a line to its unit if the process has already ended, and may record it before systemd's line
+  // about the start. An earlier round of the loop may have it.
   const isRestart = (): boolean => all.slice(Math.max(0, start - 4), start).some((line) => UNIT_RESTARTS.test(line));
   for (let rounds = 0; rounds < EARLIER_ROUNDS && isRestart(); rounds += 1)
     start = findLastStart(all.slice(0, start), vocabulary, 'starting');
   const loop = scanRun(all.slice(start), rules);
-  return isExplained(loop) ? loop : last;
+  return isExplained(loop) || areOfSystemd(last.lines) ? loop : last;
 }
 
 function scanRun(lines: readonly string[], rules: LogRules | null): LastRun {
