@@ -8,9 +8,11 @@ import { KUBEADM_BED } from '../kubeadm-helpers.ts';
 import { ownFlags } from '../recover-product.ts';
 import { recoverRun } from '../run-helpers.ts';
 
+// Both keep the directories in place, or nearly so. etcd lists them every 30 seconds, and ends if one is missing then.
 /** As a restore without a stop does. */
 const REPLACE =
-  'cd "$1" && mkdir /tmp/copy && cp -a . /tmp/copy && rm -rf ./* && cp -a /tmp/copy/. . && rm -r /tmp/copy';
+  'cd "$1" && files=$(find . -type f) && for f in $files; do cp -a "$f" .copy && mv .copy "$f" || exit; done';
+const RENAME = 'cd "$1" && cp -a member member.new && mv member member.old && mv member.new member';
 
 interface Answer {
   readonly code: number | null;
@@ -144,7 +146,7 @@ describe('the only member of etcd', function () {
   });
 
   for (const [what, script] of Object.entries({
-    'a renamed member directory': 'cd "$1" && mv member member.old && cp -a member.old member',
+    'a renamed member directory': RENAME,
     'a file system that is mounted over it': 'cp -a "$1" /tmp/copy && mount --bind /tmp/copy "$1"',
     'a deleted log': 'rm "$1"/member/wal/*.wal',
   }))
@@ -203,6 +205,7 @@ describe('a Consul whose data directory was renamed', function () {
 describe('one of three members of etcd, on replaced files', function () {
   this.timeout(300_000);
   const bed = useBed({ product: 'etcd', spares: 1 });
+  const pids = () => Promise.all(bed().members.map((n) => pidOf(bed(), n)));
   const replaceSecond = () =>
     type(bed(), `raft-inspector member replace etcd-2 etcd-4 ${bed().hostFlags([1, 2, 3, 4]).join(' ')}`);
 
@@ -211,7 +214,6 @@ describe('one of three members of etcd, on replaced files', function () {
     const planned = await onHosts(bed(), `upgrade plan --to ${version} -o restart.json`);
     assert.equal(planned.code, 0, planned.said);
     await replaceFiles(bed(), 2);
-    const pids = () => Promise.all(bed().members.map((n) => pidOf(bed(), n)));
     const before = await pids();
     const confirm = `--execute --confirm ${(await onHosts(bed(), 'member list')).data.clusterId}`;
     assertRefused(await onHosts(bed(), `upgrade run restart.json ${confirm}`));
@@ -223,8 +225,10 @@ describe('one of three members of etcd, on replaced files', function () {
   });
 
   it('is not replaced while no other has its files, and all are restored', async () => {
+    const before = await pids();
     await Promise.all(bed().members.map((n) => bed().root(n, REPLACE, bed().installer.dataDir)));
     await bed().put('last', 'newer');
+    assert.deepEqual(await pids(), before, 'a member has restarted, and so has its files again');
     assertRefused(await replaceSecond());
     assertRefused(await recoverRun(bed(), ['--replace', 'etcd-2']));
     const [save = '', recover = ''] = (await onHosts(bed(), 'doctor')).next;
@@ -241,7 +245,7 @@ describe('the static pod of kubeadm, on replaced files', function () {
   const bed = useBed({ ...KUBEADM_BED, hosts: 1 });
 
   it('is found, and is saved or asks for its clients to be stopped', async () => {
-    await replaceFiles(bed(), 1, 'cd "$1" && mv member member.old && cp -a member.old member');
+    await replaceFiles(bed(), 1, RENAME);
     const [save = ''] = (await diagnose(bed(), 1)).next;
     const first = await type(bed(), save);
     if (first.code !== 0) {
