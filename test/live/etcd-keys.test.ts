@@ -1,4 +1,7 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import net from 'node:net';
+import { pipeline } from 'node:stream';
 import type { LiveCluster } from '../../src/engine/live/cluster.ts';
 import type { KvExpectation, KvSwapped } from '../../src/engine/model/kv.ts';
 import { openEtcdCluster } from '../../src/engine/products/etcd/live/etcd-cluster.ts';
@@ -42,6 +45,30 @@ describe('live: keys of etcd', function () {
     await moving;
     assert.ok(calls > 12, `${calls} calls`);
     await Promise.all([one.close(), mover.close()]);
+  });
+
+  it('a read takes the answer of an endpoint that needs more than its share of the time', async () => {
+    const sockets: net.Socket[] = [];
+    const silent = net.createServer((socket) => sockets.push(socket));
+    const isPassedOver = once(silent, 'connection');
+    const slow = net.createServer((socket) => {
+      sockets.push(socket);
+      const port = Number(trio.endpoints[0]?.split(':').at(-1));
+      void isPassedOver.then(() => pipeline(socket, net.connect(port, '127.0.0.1'), socket, () => undefined));
+    });
+    const listen = async (server: net.Server): Promise<string> => {
+      await once(server.listen(0, '127.0.0.1'), 'listening');
+      return `http://127.0.0.1:${(server.address() as net.AddressInfo).port}`;
+    };
+    const cluster = await open([await listen(slow), await listen(silent)]);
+    try {
+      const { found } = await cluster.kv().get(KEY, { level: { kind: 'linearizable' }, timeoutMs: 5000 });
+      assert.equal(found, null);
+    } finally {
+      await cluster.close();
+      for (const socket of sockets) socket.destroy();
+      for (const server of [slow, silent]) server.close();
+    }
   });
 
   it('a swap takes place only where the key is as expected', async () => {

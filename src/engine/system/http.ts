@@ -45,7 +45,7 @@ export interface HttpRequest {
 }
 
 /** A request that is ended by a signal instead of a timeout. */
-type AbortableRequest = Omit<HttpRequest, 'timeoutMs'> & { readonly signal: AbortSignal };
+export type AbortableRequest = Omit<HttpRequest, 'timeoutMs'> & { readonly signal: AbortSignal };
 
 type RoutedOptions = Omit<https.RequestOptions, 'headers'> & { readonly headers?: Record<string, string> };
 
@@ -118,7 +118,7 @@ export class HttpClient {
   constructor(private readonly options: HttpClientOptions = {}) {}
 
   /** Sends a request and reads the whole answer. @throws {NoAnswerError} */
-  async ask(url: string, request: HttpRequest): Promise<HttpAnswer> {
+  async ask(url: string, request: HttpRequest | AbortableRequest): Promise<HttpAnswer> {
     return await readAnswer(await this.open(url, request));
   }
 

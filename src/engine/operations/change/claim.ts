@@ -20,6 +20,8 @@ const KEY = Buffer.from(KEY_NAME);
 const BEAT_MS = 2000;
 const LEASE_MS = 14_000;
 const CALL_MS = 3000;
+/** The lease does not limit this question, which is often the first one on a new connection. */
+const RIGHTS_MS = 10_000;
 const RELEASE_MS = 5000;
 const ON = ' on ';
 
@@ -142,7 +144,7 @@ export async function checkLeftClaim(
   me: Pick<Claimant, 'kind' | 'run'>,
   connection?: ConnectionFlags,
 ): Promise<void> {
-  await cluster.checkMayOperate?.({ timeoutMs: CALL_MS });
+  await cluster.checkMayOperate?.({ timeoutMs: RIGHTS_MS });
   const found = await readClaim(cluster);
   const refusal =
     found === null || (found.claim !== null && isCaller(found.claim)) ? null : leftoverError(found, me, connection);

@@ -130,20 +130,26 @@ export class EtcdClient {
     return new EtcdClient({ ...this.options, user: null });
   }
 
-  /** @throws {EtcdCallError} */
+  /**
+   * @param signal Cancels the call.
+   * @throws {EtcdCallError}
+   */
   async call<Request, Response>(
     endpoint: string,
     method: EtcdMethod<Request, Response>,
     request: Request,
     timeoutMs: number,
+    signal?: AbortSignal,
   ): Promise<Response> {
     const endsAt = performance.now() + timeoutMs;
+    const send = (limitMs: number, token: string | null): Promise<Response> =>
+      this.unary(endpoint, method, request, { timeoutMs: limitMs, token, signal });
     try {
-      return await this.unary(endpoint, method, request, timeoutMs, await this.token(endpoint, timeoutMs));
+      return await send(timeoutMs, await this.token(endpoint, timeoutMs, { signal }));
     } catch (error) {
       // Authentication needs a majority. Without one, older releases still answer these calls anonymously.
       if (String(error).endsWith('no leader') && this.options.user != null && worksWithoutLeader(method.path))
-        return this.unary(endpoint, method, request, Math.max(1, endsAt - performance.now()), null).catch(() => {
+        return send(Math.max(1, endsAt - performance.now()), null).catch(() => {
           throw error;
         });
       if (!(error instanceof EtcdCallError) || !STALE_TOKEN.test(error.message) || this.options.user == null)
@@ -151,7 +157,7 @@ export class EtcdClient {
       // A learner has the token of another member.
       if (!this.tokens.delete(endpoint)) this.tokens.clear();
       const leftMs = Math.max(1, endsAt - performance.now());
-      return this.unary(endpoint, method, request, leftMs, await this.token(endpoint, leftMs));
+      return send(leftMs, await this.token(endpoint, leftMs, { signal }));
     }
   }
 
@@ -185,15 +191,14 @@ export class EtcdClient {
     endpoint: string,
     method: EtcdMethod<Request, Response>,
     request: Request,
-    timeoutMs: number,
-    token: string | null,
+    { timeoutMs, token, signal }: { timeoutMs: number; token: string | null; signal: AbortSignal | undefined },
   ): Promise<Response> {
     // With this metadata, a call that needs a leader fails at once if the member has none.
     const metadata = this.metadata(token, !worksWithoutLeader(method.path));
     const channel = this.channel(endpoint);
     return new Promise((resolve, reject) => {
       const port = watchPort(endpoint, channel, timeoutMs, this.options.route);
-      channel.makeUnaryRequest(
+      const call = channel.makeUnaryRequest(
         method.path,
         (bytes: Buffer) => bytes,
         (bytes: Buffer) => method.response.decode(toPlain(bytes)),
@@ -212,6 +217,8 @@ export class EtcdClient {
           reject(isMute ? new EtcdCallError(failure.code, failure.message, endpoint, false, NOT_ANSWERING) : failure);
         },
       );
+      if (signal?.aborted === true) call.cancel();
+      else signal?.addEventListener('abort', () => call.cancel());
     });
   }
 
@@ -222,14 +229,18 @@ export class EtcdClient {
     channel.close();
   }
 
-  private async token(endpoint: string, timeoutMs: number, { mayBorrow = true } = {}): Promise<string | null> {
+  private async token(
+    endpoint: string,
+    timeoutMs: number,
+    { mayBorrow = true, signal }: { mayBorrow?: boolean; signal?: AbortSignal | undefined } = {},
+  ): Promise<string | null> {
     const { user, requiresTls, anyHostName } = this.options;
     if (user == null || anyHostName === true) return null;
     if (requiresTls === true && !this.isSecure(parseEtcdEndpoint(endpoint))) return null;
     const known = this.tokens.get(endpoint);
     if (known !== undefined) return known;
     try {
-      const { token } = await this.unary(endpoint, METHODS.authenticate, user, timeoutMs, null);
+      const { token } = await this.unary(endpoint, METHODS.authenticate, user, { timeoutMs, token: null, signal });
       this.tokens.set(endpoint, token);
       return token;
     } catch (error) {

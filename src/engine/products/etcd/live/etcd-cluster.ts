@@ -1,5 +1,6 @@
 import type { MemberId, MembershipChange } from '../../../model/raft.ts';
 import { RefusedError, UnreachableError, InspectorError } from '../../../errors.ts';
+import { askInTurn } from '../../../live/ask-in-turn.ts';
 import {
   type CallOptions,
   type ChangeOptions,
@@ -324,21 +325,21 @@ class EtcdCluster implements LiveCluster {
     const startedAt = performance.now();
     const endsAt = startedAt + timeoutMs;
     const electedBy = Math.min(endsAt, startedAt + ELECTION_MS);
+    const isRead = method.effect === 'none';
+    const mayTryNext = (error: unknown): boolean =>
+      mayTryAnotherEndpoint(error) && (isRead || !(error as { wasSent?: boolean }).wasSent || isTransient(error));
+    const rules = { isRead, mayTryNext, chooseFailure: (failures: readonly unknown[]) => failures.at(-1) };
     let failure: unknown = null;
     do {
       if (failure !== null) await sleep(ELECTION_POLL_MS);
-      for (const [at, endpoint] of endpoints.entries()) {
-        const leftMs = endsAt - performance.now();
-        if (leftMs <= 0) break;
-        // A silent member must not use up the time of the others. A write is sent only once, so it gets all the time.
-        const share = method.effect === 'none' ? leftMs / (endpoints.length - at) : leftMs;
-        try {
-          return await this.client.call(endpoint, method, request, Math.max(1, share));
-        } catch (error) {
-          failure = error;
-          const isCertain = method.effect === 'none' || !(error as { wasSent?: boolean }).wasSent || isTransient(error);
-          if (!mayTryAnotherEndpoint(error) || !isCertain) break;
-        }
+      const leftMs = endsAt - performance.now();
+      if (leftMs <= 0) break;
+      try {
+        return await askInTurn(endpoints, { ...rules, timeoutMs: leftMs }, (endpoint, turn) =>
+          this.client.call(endpoint, method, request, turn.timeoutMs, turn.signal),
+        );
+      } catch (error) {
+        failure = error;
       }
     } while (isTransient(failure) && performance.now() < electedBy);
     throw toEtcdFailure(failure, what, method.effect, READ_IT_BACK, method.path);

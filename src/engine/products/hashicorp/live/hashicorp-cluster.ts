@@ -14,6 +14,7 @@ import type {
   SnapshotOffer,
   VoteMigration,
 } from '../../../live/cluster.ts';
+import { askInTurn, type Turn } from '../../../live/ask-in-turn.ts';
 import type { Connection } from '../../../live/connection.ts';
 import {
   type LeaderView,
@@ -43,7 +44,7 @@ import {
 import { findActiveNode, isOpenBao } from './openbao.ts';
 import { compareReplicas } from './replicas.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
-import type { HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
+import type { AbortableRequest, HttpAnswer, HttpClient, HttpRequest } from '../../../system/http.ts';
 import {
   APIS,
   CONFIGURATION,
@@ -484,33 +485,30 @@ export class HashicorpCluster implements LiveCluster {
     return [...new Set([...this.answering, ...this.endpoints])];
   }
 
-  /** Tries the endpoints in turn until one answers. A call that may have taken effect is never sent twice. */
-  private async askAny(
+  /** @param also Statuses that count as an answer, besides those of success. */
+  private askAny(
     what: string,
     path: string,
-    request: HttpRequest,
+    { timeoutMs, ...call }: HttpRequest,
     effect: Effect,
     also: readonly number[] = [],
   ): Promise<Answer> {
-    const left = startTimeout(request.timeoutMs);
-    const failures: unknown[] = [];
-    for (const [at, endpoint] of this.bestFirst.entries()) {
-      const leftMs = left().timeoutMs;
-      const timeoutMs = effect === 'none' ? leftMs / (this.endpoints.length - at) : leftMs;
-      try {
-        const answer = await this.ask(endpoint, what, path, { ...request, timeoutMs }, effect);
-        if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status))
-          return { ...answer, endpoint };
-        failures.push(toHttpFailure(answer, what, this.product, effect, { ...request, path }));
-      } catch (error) {
-        failures.push(error);
-      }
-      if (!(failures.at(-1) instanceof UnreachableError)) break;
-    }
-    throw mostUsefulFailure(failures);
+    const mayTryNext = (failure: unknown): boolean => failure instanceof UnreachableError;
+    const options = { timeoutMs, isRead: effect === 'none', mayTryNext, chooseFailure: mostUsefulFailure };
+    return askInTurn(this.bestFirst, options, async (endpoint, turn) => {
+      const answer = await this.ask(endpoint, what, path, { ...call, signal: toSignal(turn) }, effect);
+      if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status)) return { ...answer, endpoint };
+      throw toHttpFailure(answer, what, this.product, effect, { ...call, path });
+    });
   }
 
-  private ask(endpoint: string, what: string, path: string, request: HttpRequest, effect: Effect): Promise<HttpAnswer> {
+  private ask(
+    endpoint: string,
+    what: string,
+    path: string,
+    request: HttpRequest | AbortableRequest,
+    effect: Effect,
+  ): Promise<HttpAnswer> {
     return this.client.ask(`${endpoint}${withScope(path, this.named.scope ?? {})}`, request).catch((error: unknown) => {
       throw toNoAnswerFailure(error, what, endpoint, effect);
     });
@@ -521,6 +519,14 @@ export class HashicorpCluster implements LiveCluster {
 function startTimeout(timeoutMs: number): () => CallOptions {
   const endsAt = performance.now() + timeoutMs;
   return () => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
+}
+
+/** `AbortSignal.any` would not do: in Node 20, it lets the garbage collector take the timeout. */
+function toSignal({ timeoutMs, signal }: Turn): AbortSignal {
+  const either = new AbortController();
+  for (const one of [signal, AbortSignal.timeout(Math.ceil(timeoutMs))])
+    one.addEventListener('abort', () => either.abort(one.reason));
+  return either.signal;
 }
 
 function countLag(leader: ServerHealth | undefined, matchIndex: number | null): number | null {

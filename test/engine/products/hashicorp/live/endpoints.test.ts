@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { UnreachableError } from '../../../../../src/engine/errors.ts';
 import { openHashicorpCluster } from '../../../../../src/engine/products/hashicorp/live/hashicorp-cluster.ts';
 
 const SERVER = { ID: 'a', Node: 's1', Address: '127.0.0.1:8300', Leader: true, Voter: true };
@@ -13,7 +15,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
 describe('endpoints of Consul', () => {
   const servers: http.Server[] = [];
   afterEach(() => {
-    for (const server of servers.splice(0)) server.close();
+    for (const server of servers.splice(0)) server.close().closeAllConnections();
   });
 
   async function serve(answers: Readonly<Record<string, unknown>>): Promise<string> {
@@ -36,6 +38,37 @@ describe('endpoints of Consul', () => {
       open([consul, other]).memberList({ timeoutMs: 2000 }),
       new RegExp(`not-supported: ${other} does not answer like Consul`),
     );
+  });
+
+  describe('a read', () => {
+    const RIGHTS = '/v1/internal/acl/authorize';
+    const ALLOWED = [{ Allow: true }];
+    const checkRights = (endpoints: string[], timeoutMs: number) =>
+      openHashicorpCluster('consul', { endpoints, clusterId: null, tls: null }).checkMayOperate({ timeoutMs });
+
+    it('takes the answer of an endpoint that needs more than its share of the time', async () => {
+      const waiting: http.ServerResponse[] = [];
+      const first = await serve({ [RIGHTS]: (response: http.ServerResponse) => waiting.push(response) });
+      const second = await serve({ [RIGHTS]: () => waiting.pop()?.end(JSON.stringify(ALLOWED)) });
+      await checkRights([first, second, await serve({ [RIGHTS]: () => undefined })], 3000);
+      assert.deepEqual(waiting, []);
+    });
+
+    it('passes a silent endpoint, and closes the connection to it', async () => {
+      const closed: Promise<unknown>[] = [];
+      const silent = await serve({ [RIGHTS]: (response: http.ServerResponse) => closed.push(once(response, 'close')) });
+      await checkRights([silent, await serve({ [RIGHTS]: ALLOWED })], 2000);
+      assert.equal((await Promise.all(closed)).length, 1);
+    });
+
+    it('names the silent endpoint if the others refuse the connection', async () => {
+      const [silent, down] = [await serve({ [RIGHTS]: () => undefined }), await serve({})];
+      servers.pop()?.close();
+      await assert.rejects(
+        checkRights([silent, down], 1000),
+        (error) => error instanceof UnreachableError && error.isSilent && error.message.includes(silent),
+      );
+    });
   });
 
   describe('a snapshot', () => {
