@@ -6,6 +6,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { AwsClient } from 'aws4fetch';
 import { EXIT } from '../../../src/engine/errors.ts';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
+import { JOINED_SEGMENTS } from '../../../src/engine/workflows/repository/join.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
@@ -55,7 +56,7 @@ function retainObjects(gateway: FaultyProxy): Set<string> {
 }
 
 describe('live: etcd in a protected bucket', function () {
-  this.timeout(300_000);
+  this.timeout(900_000);
   let minio: Minio;
   let gateway: FaultyProxy;
   let cluster: Store;
@@ -89,9 +90,18 @@ describe('live: etcd in a protected bucket', function () {
 
   async function writeUntil(what: string, isDone: () => unknown): Promise<void> {
     for (const endsAt = Date.now() + 120_000; !(await isDone()); await pause(15)) {
-      assert.ok(Date.now() < endsAt && shipper?.child.exitCode === null, `no ${what}: ${shipper?.stdout.slice(-1500)}`);
+      if (Date.now() > endsAt || shipper!.child.exitCode !== null) {
+        const others = shipper!.rows<any>().filter(({ event }) => event !== 'shipped');
+        assert.fail(`no ${what} after ${events('shipped').length} segments: ${JSON.stringify(others)}`);
+      }
       await write();
     }
+  }
+
+  /** The limit of time is for each segment, because a busy machine ships only one or two in a second. */
+  async function shipSegments(count: number): Promise<void> {
+    for (let shipped; (shipped = events('shipped').length) < count;)
+      await writeUntil('further segment', () => events('shipped').length > shipped);
   }
 
   async function catchUp(): Promise<void> {
@@ -107,7 +117,8 @@ describe('live: etcd in a protected bucket', function () {
     const words = ['snapshot', 'follow', cluster.directories[0]!, ...REPO, ...flags, ...cluster.words];
     shipper = new RunningCli([...words, '--recipient', await identityToRecipient(identity)], env);
     const hasJoined = async () => (await listNames(openAsOwner(), 'log')).some((name) => name.includes('.tgz'));
-    await writeUntil('joined object', async () => events('shipped').length > 256 && (await hasJoined()));
+    await shipSegments(JOINED_SEGMENTS + 1);
+    await writeUntil('joined object', hasJoined);
     await writeUntil('third snapshot', () => events('snapshot').length >= 3);
     assert.deepEqual(events('problem'), []);
     await shipper.interrupt();
@@ -168,7 +179,7 @@ describe('live: etcd in a protected bucket', function () {
     assert.ok(snapshots.every((name) => left.includes(name)));
 
     const { data, findings } = await prune(pruner);
-    assert.ok(data.removed.objects > 256);
+    assert.ok(data.removed.objects > JOINED_SEGMENTS);
     assert.ok(findings.some(({ rule }: any) => rule === 'versions-kept'));
     await destroyAndRestore(reader);
   });
@@ -190,7 +201,7 @@ describe('live: etcd in a protected bucket', function () {
 
     // The retention of the backups ends. What the prune and the shipper write from now on is retained.
     for (const name of retained) if (/\/(?:snapshots|log|recent)\//.test(name)) retained.delete(name);
-    assert.ok((await prune(pruner)).data.removed.objects > 256);
+    assert.ok((await prune(pruner)).data.removed.objects > JOINED_SEGMENTS);
     await destroyAndRestore(reader);
   });
 });
