@@ -6,8 +6,8 @@ import { estimateSeconds } from './schedule.ts';
 import { listSearches } from './searches.ts';
 import { listQuickFiles, listTestFiles, needsBed, readTable, ROOT } from './table.ts';
 
-/** The rest of CI's 35 minutes belongs to the static checks, `npm test` and the demo, and to slower machines. */
-const CI_MINUTES = 20;
+/** A slow machine takes twice as long. The rest of CI's 35 minutes belongs to the static checks, `npm test` and the demo. */
+const CI_MINUTES = 14;
 
 describe('test/tiers.txt', () => {
   const rows = readTable();
