@@ -317,6 +317,8 @@ describe('live: the history of a repository of etcd', function () {
     assert.match(check('backup', 3).detail, /cannot be used/);
     const shipper = started(new RunningCli(['snapshot', 'follow', ...repo, ...store.words, '--timeout', '5m']));
     await until('a snapshot', async () => shipper.stdout.includes('"scheduled"'), 60_000);
+    // The snapshot is announced before its schedule is recorded, and doctor needs both.
+    await until('the schedule', async () => fs.existsSync(at('repo/tasks/snapshot.json')), 60_000);
     assert.equal(protection().checks[0].ok, true);
   });
 
