@@ -2,7 +2,11 @@ import { UNSAFE_CHARACTERS } from './control-characters.ts';
 
 /** Words that every shell takes as they are. */
 const BARE = /^[A-Za-z0-9_@%+=:,./-]+$/;
-const LINE_END = '"${IFS#??}"';
+/**
+ * A line feed, taken from the default IFS (blank, tab, line feed). zsh has a NUL as the fourth character, which would cut
+ * the word short, so there the first expansion is empty and the second one supplies the line feed.
+ */
+const LINE_END = '"${IFS##??${ZSH_VERSION+*}}"${ZSH_VERSION+$\'\\n\'}';
 
 /**
  * One word for any POSIX shell, dash included: bare where that is safe, single-quoted elsewhere. Characters that must
@@ -12,8 +16,7 @@ const LINE_END = '"${IFS#??}"';
  */
 export function shellQuote(word: string): string {
   if (BARE.test(word)) return word;
-  // A substitution loses the line ends that it ends with: they are put behind it, as the third character of IFS (blank,
-  // tab, line end).
+  // A command substitution drops trailing line feeds, so they are appended after it.
   const end = /\n*$/.exec(word)?.[0] ?? '';
   const text = word.slice(0, word.length - end.length);
   if (word === '') return "''";

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { shellQuote } from '../../../src/engine/model/shell-quote.ts';
 
-const SHELLS = ['sh', 'dash', 'bash', 'zsh', 'busybox'].filter(
-  (text) => spawnSync(text, ['--help']).error === undefined,
+const SHELLS = [['sh'], ['dash'], ['bash'], ['zsh'], ['zsh', '--emulate', 'sh'], ['busybox', 'sh']].filter(
+  ([shell]) => spawnSync(shell, ['--help']).error === undefined,
 );
 
 const WORDS = [
@@ -43,12 +43,15 @@ describe('shellQuote', () => {
     for (const word of WORDS) assert.doesNotMatch(shellQuote(word), /[\u0000-\u001f\u202e]/);
   });
 
-  for (const shell of SHELLS) {
-    it(`gives ${shell} the very word`, () => {
+  for (const [shell, ...args] of SHELLS) {
+    it(`gives ${[shell, ...args].join(' ')} the very word`, () => {
       for (const word of WORDS) {
-        const args = shell === 'busybox' ? ['sh'] : [];
-        const script = `env printf '%s' ${shellQuote(word)}`;
-        assert.equal(execFileSync(shell, [...args, '-c', script], { encoding: 'utf8' }), word, script);
+        const script = `set -u; env printf '<%s>' ${shellQuote(word)} ${shellQuote(word)}/more`;
+        assert.equal(
+          execFileSync(shell, [...args, '-c', script], { encoding: 'utf8' }),
+          `<${word}><${word}/more>`,
+          script,
+        );
       }
     });
   }
