@@ -7,7 +7,7 @@ import { listSearches } from './searches.ts';
 import { listQuickFiles, listTestFiles, needsBed, readTable, ROOT } from './table.ts';
 
 /** A slow machine takes twice as long. The rest of CI's 35 minutes belongs to the static checks, `npm test` and the demo. */
-const CI_MINUTES = 16;
+const CI_MINUTES = 15;
 
 describe('test/tiers.txt', () => {
   const rows = readTable();
