@@ -98,6 +98,9 @@ class NewCluster {
   /** Lifts these blocks while the old majority serves. */
   async assertDisturbed(blocks: readonly string[]): Promise<void> {
     await this.type(blocks.map((line) => line.replace(' add ', ' del ')));
+    // Behind the blocks, the autopilot of Consul or Nomad may have dropped host 3 from the old cluster. An old server then
+    // looks for it again only when it starts.
+    if (this.bed.installer.service !== 'vault') await this.bed.restart(1);
     await pause(WATCH_MS);
     const found = await waitFor('a disturbance', async () => {
       const now = await this.disturbances();
