@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { shellQuote } from '../../../src/engine/model/shell-quote.ts';
 
-const SHELLS = [['sh'], ['dash'], ['bash'], ['zsh'], ['zsh', '--emulate', 'sh'], ['busybox', 'sh']].filter(
+const SHELLS = ([['sh'], ['dash'], ['bash'], ['zsh'], ['zsh', '--emulate', 'sh'], ['busybox', 'sh']] as const).filter(
   ([shell]) => spawnSync(shell, ['--help']).error === undefined,
 );
 
