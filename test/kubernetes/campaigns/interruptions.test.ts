@@ -58,6 +58,20 @@ describe('recover run --statefulset, killed with SIGKILL', function () {
       assert.deepEqual(await operator.workload.spec(), spec);
     });
 
+  it('does not call a pod stopped that a killed start has nudged, and the next change removes the annotation', async () => {
+    const operator = await Operator.deploy(bed(), 'etcd');
+    const listWith = async (state: string) => {
+      await operator.workload.kubectl('annotate', '--overwrite', 'pod', 'etcd-0', `raft-inspector/state=${state}`);
+      return operator.run<{ clusterId: string }>('member list');
+    };
+    assert.match((await listWith('stopping')).said, /etcd-0 was stopped by a command/);
+    // The annotation is written by hand, because the time in which a kill leaves it is too short to be hit on purpose.
+    const { said, data } = await listWith('starting');
+    assert.doesNotMatch(said, /was stopped by a command/);
+    await operator.succeed('leader stepdown', '--execute', '--confirm', data.clusterId);
+    await operator.assertNothingLeft();
+  });
+
   it('keeps a second operator out, who finishes the run from another laptop after the first has gone', async () => {
     const first = await Operator.deploy(bed(), 'etcd');
     const { workload } = first;

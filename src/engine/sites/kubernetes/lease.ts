@@ -9,7 +9,8 @@ import type { HostLock, LockOptions } from '../transport.ts';
 import { hasStatus, unless } from './api.ts';
 import { SESSION_LABEL } from './helper-spec.ts';
 import { removeHelpersOf } from './helper.ts';
-import type { Lease } from './objects.ts';
+import { type Lease, STATE } from './objects.ts';
+import { NUDGED } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
 const LEASE_SECONDS = 15;
@@ -47,7 +48,10 @@ export async function takeLease(workload: Workload, me: Holder, options: LockOpt
         ? api.create('leases', content())
         : api.patch('leases', ownName, content(old.metadata.resourceVersion))
     ).catch(unless([404, 409], null));
-    if (taken !== null) return hold(workload, taken, leaseSeconds * 1000);
+    if (taken === null) continue;
+    const lock = hold(workload, taken, leaseSeconds * 1000);
+    await removeNudges(workload);
+    return lock;
   }
 }
 
@@ -80,6 +84,16 @@ async function endScriptsOf(workload: Workload, { metadata }: Lease): Promise<vo
     `a helper pod of an interrupted run still runs beside ${workload.name}, and does not end`,
     `Find it by the label ${SESSION_LABEL}=${session}. If its node is off, delete it with --force`,
   );
+}
+
+/** A command that was interrupted during a start may have left its nudge on a pod. One that stays does no harm. */
+async function removeNudges({ api, podNames }: Workload): Promise<void> {
+  const remove = async (name: string): Promise<void> => {
+    const { uid, annotations } = (await api.get('pods', name))?.metadata ?? {};
+    if (annotations?.[STATE] === NUDGED)
+      await api.patch('pods', name, { metadata: { uid, annotations: { [STATE]: null } } });
+  };
+  await Promise.allSettled(podNames.map(remove));
 }
 
 function hold(workload: Workload, taken: Lease, leaseMs: number): HostLock {

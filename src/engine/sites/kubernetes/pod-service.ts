@@ -15,7 +15,7 @@ import type { Helper } from './helper.ts';
 import { type Pod, STATE, statusOf, whyUnschedulable } from './objects.ts';
 import { endInPod } from './pod-end.ts';
 import { START_FAULTS } from './pod-standing.ts';
-import { type ImageChange, imagePatch, isStopped, stopOf, withoutStopMark, withStopMark } from './stop-mark.ts';
+import { type ImageChange, imagePatch, isStopped, NUDGED, stopOf, withoutStopMark, withStopMark } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
 
 /** The kubelet looks at a failing pod only every ten seconds, unless the pod changes. */
@@ -238,7 +238,7 @@ export class PodService implements Service {
     const mayRenew =
       isHeldBack && !this.workload.isOutdated(pod) && (await mayCreatePod(this.workload, this.host.name));
     if (mayRenew) await this.deletePod(pod);
-    else if (this.mayNudge) for (const value of ['starting', null]) await this.annotate(pod, value);
+    else if (this.mayNudge) for (const value of [NUDGED, null]) await this.annotate(pod, value);
     return false;
   }
 

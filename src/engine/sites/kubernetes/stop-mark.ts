@@ -8,6 +8,9 @@ import { type Pod, STATE, statusOf } from './objects.ts';
 /** Its first part names one stop. The second changes while that stop is awaited. */
 const STOP_MARK = /(#stopped-by-raft-inspector-\w+)-\w+$/;
 
+/** The annotation has this value for a moment during a start, because any change makes the kubelet look at the pod. */
+export const NUDGED = 'starting';
+
 export type ImageChange = (image: string) => string;
 
 export function withoutStopMark(image: string): string {
@@ -42,7 +45,8 @@ export function withImage(pod: Pod, container: string, change: ImageChange): Pod
 }
 
 export function isMarkedStopped({ metadata }: Pod): boolean {
-  return metadata.annotations?.[STATE] !== undefined;
+  const state = metadata.annotations?.[STATE];
+  return state !== undefined && state !== NUDGED;
 }
 
 /** Once the kubelet has confirmed a stop, the annotation names it. */
