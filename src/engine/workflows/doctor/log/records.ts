@@ -42,6 +42,8 @@ const FILE_HEADER = /^==> (\S+) <==$/;
 /** How `less`, `nano` and `systemctl status` mark a line that they have cut. */
 const CUT = /(?:(?<!<[^<>]{0,200}|[-=])>|\$|…)$|\w\.\.\.\w.{0,30}$/;
 const BANNER = /^==> (?:Starting|Loaded|\w+ server configuration)/;
+/** A banner that ends without announcing log data comes after the first records of its start, as that of OpenBao does. */
+const LATE_BANNER_END = /^==> \w+ server started!$/;
 
 const CONTINUES = /^(?:\s|[|*}\])]|URL: |Code: |Namespace: |goroutine \d|\[signal |Traceback |Caused by)/;
 const HAS_STACK = /^\s*(?:panic: |fatal error: |unexpected fault address)/;
@@ -220,7 +222,8 @@ export class RecordReader {
     if (pending === null) return;
     const mayBeginPart = stream.name === null && this.direction > 0 && pending.time === null;
     if (!mayBeginPart || (banner.length === 0 && !BANNER.test(pending.text))) this.onRecord(pending);
-    else if (banner.push(pending) > MAX_RECORD_LINES) this.releaseBanner(stream, {});
+    else if (banner.push(pending) > MAX_RECORD_LINES || LATE_BANNER_END.test(pending.text))
+      this.releaseBanner(stream, {});
   }
 
   private releaseBanner({ banner }: Stream, place: Partial<Pick<LogRecord, 'source' | 'ms'>>): void {

@@ -80,20 +80,21 @@ const ORDERS: Record<string, (members: string[][]) => string[]> = {
   'journalctl -r, wrapped at 80': (members) => asJournal(members).toReversed().flatMap(fold(80)),
 };
 
+const readStory = (name: string): Story =>
+  JSON.parse(zlib.gunzipSync(fs.readFileSync(path.join(FIXTURES, 'stories', `${name}.json.gz`))).toString());
+
 const causeOf = async (lines: readonly string[]) => (await explainText(lines.join('\n'))).diagnosis?.cause;
 
 describe('doctor --log on recorded logs of real clusters', () => {
   for (const file of fs.readdirSync(path.join(FIXTURES, 'stories'))) {
     const name = path.basename(file, '.json.gz');
-    const read = (): Story =>
-      JSON.parse(zlib.gunzipSync(fs.readFileSync(path.join(FIXTURES, 'stories', file))).toString());
 
     it(`finds a fault of ${name} during each outage, and none before or after it`, async () => {
-      assert.deepEqual(await findWrongAnswers(read()), []);
+      assert.deepEqual(await findWrongAnswers(readStory(name)), []);
     });
 
     it(`gives the same answers about ${name} in any order and form`, async () => {
-      const story = read();
+      const story = readStory(name);
       const wrong: string[] = [];
       for (const moment of story.moments) {
         const members = linesAt(story, moment);
@@ -113,6 +114,19 @@ describe('doctor --log on recorded logs of real clusters', () => {
       assert.deepEqual(wrong, []);
     });
   }
+
+  it('keeps the banner at the end of a log of OpenBao with that member, wherever its log stands', async () => {
+    const story = readStory('openbao');
+    const moment = story.moments.find(({ name }) => name === 'restarted and left sealed')!;
+    const members = linesAt(story, moment);
+    // This record races with the banner. If it comes first, no time follows the banner.
+    const sealed = members
+      .splice(moment.fault!.witness, 1)[0]!
+      .filter((line) => !line.includes('retry join initiated'));
+    assert.equal(sealed.at(-1), '==> OpenBao server started!');
+    for (const place of [0, 1, 2])
+      assert.equal(await causeOf(members.toSpliced(place, 0, sealed).flat()), 'sealed', `as log ${place + 1}`);
+  });
 
   for (const [form, paste] of Object.entries(PASTED))
     it(`recognises each recorded error ${form}`, async () => {
