@@ -169,7 +169,10 @@ describe('operations on a StatefulSet', function () {
   it('replaces a member with member replace, and reads a volume as a place', async () => {
     const operator = await Operator.deploy(bed(), 'etcd', { walDir: false });
     const { workload } = operator;
-    await operator.succeed('member replace', 'etcd-1', 'etcd-1', '--execute', '--confirm', await clusterIdOf(operator));
+    const consent = ['--execute', '--confirm', await clusterIdOf(operator)];
+    await workload.emptyClaims([1]);
+    const { state } = await operator.succeed('member replace', 'etcd-1', 'etcd-1', ...consent);
+    assert.equal(state, 'done');
     await workload.waitHealthy();
     for (const place of [`k8s://${workload.namespace}/etcd-2`, `k8s://${workload.namespace}/etcd-2/data`]) {
       const { code, stdout, stderr } = await bed().cli(['inspect', 'log', place, '--tail', '500'], {
