@@ -59,17 +59,13 @@ export const PATIENCE = 3;
 /** Lists the members. If a server says that it serves although it gave no list in time, it is asked again for longer. */
 export async function lookAt(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
   const look = await lookOnce(cluster, access, timeoutMs);
-  if (look.list !== null && awaitsReports(look.list)) {
-    await waitForReports(cluster, look.list);
-    return lookOnce(cluster, access, timeoutMs);
-  }
   const isMissed = look.list === null ? isTransient(look.error) : look.list.leader === null;
   const hasLeader = look.rows.some(({ state, isLeader }) => state === 'serving' && isLeader);
   return isMissed && hasLeader && !hasTimeLimit() ? lookOnce(cluster, access, PATIENCE * timeoutMs) : look;
 }
 
 /** If the list is slow or shows trouble, each endpoint is asked about itself at the same time. */
-async function lookOnce(cluster: LiveCluster, access: Surveyed, timeoutMs: number): Promise<Look> {
+async function lookOnce(cluster: LiveCluster, access: Surveyed, timeoutMs: number, mayWait = true): Promise<Look> {
   const listed = new AbortController();
   let isWell = false;
   const listing = listDespiteStalls(cluster, timeoutMs).then((list) => {
@@ -87,10 +83,23 @@ async function lookOnce(cluster: LiveCluster, access: Surveyed, timeoutMs: numbe
   const telling =
     isWell && rows.every((row) => row.endpoint !== null && (row.state === 'serving' || !hasTold(row))) ? [] : rows;
   const list = withRows(answer, telling);
+  if (mayWait && isEarly(answer, list)) {
+    await waitForReports(cluster, answer);
+    return lookOnce(cluster, access, timeoutMs, false);
+  }
   const askFollowers = () => askMembers(list, rows, access);
   const silent = await resultOrError(findSilentFollowers(cluster, list, { askFollowers }));
   if (silent instanceof InspectorError) return { list: null, error: silent, rows };
   return { list: markSilent(list, silent), silent, rows: telling };
+}
+
+/**
+ * Whether a new leader still waits for the report of a member that may be up. A member that serves does not count
+ * towards the failures that the cluster tolerates until its leader has heard from it.
+ */
+function isEarly(answer: MemberList, completed: MemberList): boolean {
+  const mayBeUp = completed.members.filter(({ healthy, isUnknown }) => healthy || isUnknown === true);
+  return awaitsReports({ ...answer, members: answer.members.filter(({ id }) => mayBeUp.some((up) => up.id === id)) });
 }
 
 /** The members whose own endpoints say that they serve. */

@@ -191,6 +191,24 @@ describe('a stand-in cluster', () => {
     assert.deepEqual(healthy, [true, false, false]);
   });
 
+  for (const [state, expected] of [
+    ['serving', { failuresTolerated: 1, hasWaited: true }],
+    ['closed', { failuresTolerated: 0, hasWaited: false }],
+  ] as const)
+    it(`${expected.hasWaited ? 'waits' : 'does not wait'} for the first report of a member that is ${state}`, async () => {
+      const listWith = (third: object, failuresTolerated: number) => ({
+        leader: 'a',
+        members: [voter('a'), voter('b'), voter('c', third)],
+        failuresTolerated,
+      });
+      let reads = 0;
+      const memberList = async () =>
+        (reads += 1) === 1 ? listWith({ healthy: false, isUnknown: true }, 0) : listWith({}, 1);
+      const ask = async (id: string) => endpointState(id, { memberId: id, state: id === 'c' ? state : 'serving' });
+      const { list } = await lookAt({ memberList } as never, { endpoints: ['a', 'b', 'c'], ask, hosts: null }, 5000);
+      assert.deepEqual({ failuresTolerated: list?.failuresTolerated, hasWaited: reads > 1 }, expected);
+    });
+
   it('is shown with the host of each endpoint if it gives no list', async () => {
     const servers = ['a', 'b'].map((name) => ({ host: { name }, facts: { name } }));
     const hosts = {
