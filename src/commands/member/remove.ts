@@ -17,7 +17,8 @@ const EARLIER = {
 export default class MemberRemove extends MembershipCommand {
   static override summary = 'Remove a member permanently';
   static override description = `Without --execute, this command only previews the change. If the member is the leader,
-the leadership is moved first. Its id can never be used again.
+the leadership is moved first. If the token does not allow that, or --timeout leaves less than 20 seconds, the others
+hold an election instead. The member's id can never be used again.
 
 If the cluster could not lose another member afterwards, you must confirm with the cluster id. Exits 0 if the member was
 already removed.

@@ -85,11 +85,15 @@ describe('joining hosts', function () {
       await assertSurvivesRestart(bed(), [1]);
     });
 
-    it('moves a running server to another host with member replace', async () => {
+    it('moves the running leader to another host with member replace, and its leadership first', async () => {
+      const led = await bed().cli(['leader', 'stepdown', '--to', 'nomad-3.global', ...bed().hostFlags(), '--execute']);
+      assert.equal(led.code, 0, led.stdout + led.stderr);
+      await bed().waitHealthy();
       const words = ['member', 'replace', 'nomad-3', 'nomad-4', ...bed().hostFlags([1, 2, 3, 4])];
       const { code, stdout, stderr } = await bed().cli([...words, '--execute', '--confirm', 'global']);
       assert.equal(code, 0, stdout + stderr);
       await bed().waitHealthy([1, 2, 4]);
+      assert.match(await bed().log(3, 100), /operator: transferred leadership: from_peer_addr=[^]*Stopping nomad/);
     });
   });
 

@@ -12,6 +12,7 @@ import {
   unknownMember,
 } from '../../live/member-list.ts';
 import { Gate } from '../change/gate.ts';
+import { moveLeaderAway } from './move-leader.ts';
 import type { PlannedStep, MembershipPlan } from './plan.ts';
 import { tryStep } from '../../system/time-step.ts';
 import { type Clock, waitUntil } from '../../system/wait.ts';
@@ -72,7 +73,7 @@ export async function runMembership(
   plan: MembershipPlan,
   options: RunOptions,
 ): Promise<MembershipReport> {
-  const endsAt = options.nowMs() + options.timeoutMs;
+  let endsAt = options.nowMs() + options.timeoutMs;
   // If the cluster assigns ids, the later steps use the id that it gave to the new member.
   const given = new Map<MemberId, MemberId>();
   const warnings: Finding[] = [];
@@ -80,6 +81,12 @@ export async function runMembership(
   const taken = await takeSteps(plan, options, async (planned) => {
     const step = withAssignedId(planned, given);
     options.progress?.(step.title);
+    if (step.kind === 'remove' && leavesWhileRunning(cluster, plan, step.target)) {
+      const startedAt = options.nowMs();
+      await moveLeaderAway(cluster, step.target, { ...options, gate: options.gate ?? new Gate() });
+      // The move has its own limit, and must not use up the time for the removal.
+      endsAt += options.nowMs() - startedAt;
+    }
     const until = { endsAt, trustedUntil: caughtUpAt + TRUST_MS };
     const { index, id, warning } = await takeStep(cluster, step, until, options);
     if (warning !== undefined) warnings.push(warning);
@@ -88,6 +95,12 @@ export async function runMembership(
     return index;
   });
   return { ...taken, given, warnings };
+}
+
+/** The servers of some products are stopped before they are removed, and it is then too late to move the leadership. */
+function leavesWhileRunning({ kind }: LiveCluster, { members }: MembershipPlan, target: MemberId): boolean {
+  const isUp = members.some(({ id, healthy }) => id === target && healthy);
+  return isUp && productNamed(kind).membership.beforeRemoval === null;
 }
 
 /** Takes and records the steps that are not done yet, until one fails. `take` returns the log index of its change. */

@@ -26,6 +26,7 @@ import { identifyServers, type SeenHost } from '../../operations/observe/probes.
 import { answersWithoutCase } from '../../operations/install/read-disk.ts';
 import { findBlocks } from '../../operations/rejoin/lift-blocks.ts';
 import { type ChangedServers, forecastHosts, forecastStops } from './forecast-hosts.ts';
+import { moveLeaderAway } from '../../operations/members/move-leader.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from '../../operations/members/plan.ts';
 import {
   type MembershipReport,
@@ -296,9 +297,10 @@ export async function runOnHosts(
         permit: { kind: 'spare', cluster, memberIn },
       });
     };
-    // A server that gossips would join again, and any other one hands over the leadership when it is removed. One of two
-    // voters is needed for its own removal.
-    const stopsFirst = server.product.membership.beforeRemoval !== null && plan.after.voters.length > 1;
+    // A server that gossips would join again. One of two voters is needed for its own removal.
+    const gossips = server.product.membership.beforeRemoval !== null;
+    const stopsFirst = gossips && plan.after.voters.length > 1;
+    if (gossips && leaving !== null) await moveLeaderAway(cluster, step.target, { ...options, ...REAL_CLOCK });
     if (stopsFirst) await stop();
     const isHere = plan.members.some(({ id, addresses }) => id === step.target && addresses.includes(member.address));
     if (isHere) await rejoin.setAside();
