@@ -203,6 +203,13 @@ export class HostError extends UnreachableError {
   }
 }
 
+/** The container of a server ended while a script streamed data in it. The next script runs in another place. */
+export class ServerEndedError extends HostError {
+  constructor(cause: HostError) {
+    super(cause.host, 'dropped', cause.message, 'Its server may have ended. Run the same command again', { cause });
+  }
+}
+
 /** A host or an image lacks a program that scripts need. */
 export class MissingProgramError extends HostError {
   constructor(host: string, program: string) {

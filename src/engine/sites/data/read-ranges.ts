@@ -3,9 +3,13 @@ import { finished } from 'node:stream/promises';
 import zlib from 'node:zlib';
 import { UnreadableError } from '../../errors.ts';
 import { shellScript } from '../../system/shell-script.ts';
+import { ServerEndedError } from '../host.ts';
 import { scriptError } from './call.ts';
 import type { HostEntry, Listing } from './listing.ts';
 import { placeName } from './shape.ts';
+
+/** The second call may meet the next start of a server in a crash loop. */
+const MAX_CALLS = 3;
 
 /** A part of a file. Scripts read in blocks, so it begins with one, and ends with one or with the file. */
 export interface FileRange {
@@ -33,10 +37,31 @@ export function pack({ isCompressed }: Listing, input: AsyncIterable<Buffer>): A
 }
 
 /**
- * Fetches ranges in one call, and holds one of them in memory at a time.
+ * Fetches ranges in one call, and holds one of them in memory at a time. If the container of a server ends during the
+ * call, the call is repeated, and each range is still taken once.
  * @throws {UnreadableError} If the host cannot read a file that exists.
  */
 export async function readRanges<Range extends FileRange>(
+  listing: Listing,
+  blockBytes: number,
+  ranges: readonly Range[],
+  take: (range: Range, content: Buffer) => void,
+): Promise<void> {
+  let taken = 0;
+  for (let call = 1; ; call += 1)
+    try {
+      // All ranges are read again, because the report of a read error is lost with its call.
+      return await readInOneCall(listing, blockBytes, ranges, (range, content) => {
+        if (range !== ranges[taken]) return;
+        take(range, content);
+        taken += 1;
+      });
+    } catch (error) {
+      if (!(error instanceof ServerEndedError) || call === MAX_CALLS) throw error;
+    }
+}
+
+async function readInOneCall<Range extends FileRange>(
   listing: Listing,
   blockBytes: number,
   ranges: readonly Range[],

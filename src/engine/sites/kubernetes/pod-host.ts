@@ -18,6 +18,7 @@ import {
   type Orchestrator,
   type Reach,
   type ReachOptions,
+  ServerEndedError,
 } from '../host.ts';
 import type { Service } from '../services/service.ts';
 import { tryConnection } from '../try-connection.ts';
@@ -266,9 +267,10 @@ export class PodHost implements Host, Container, Orchestrator {
     if (!(await this.needsHelper())) {
       const result = await resultOrError((await this.openOwn()).run(script, args, options));
       if (!(result instanceof InspectorError)) return result;
-      // The server may just have ended. A stream that was begun cannot be repeated.
-      const mayRepeat = result instanceof HostError && !this.avoidsHelpers && (options.input ?? options.output) == null;
-      if (!mayRepeat) throw result;
+      if (!(result instanceof HostError) || this.avoidsHelpers) throw result;
+      // The server may just have ended. Only the caller can repeat a stream that was begun.
+      if ((options.input ?? options.output) != null)
+        throw result.fault === 'dropped' ? new ServerEndedError(result) : result;
     }
     return (await this.openHelper()).run(script, args, options);
   }
