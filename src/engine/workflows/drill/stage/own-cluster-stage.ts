@@ -1,5 +1,5 @@
 import fs from 'node:fs';
-import { InspectorError } from '../../../errors.ts';
+import { InspectorError, RefusedError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { memberOf, nameOf } from '../../../live/member-list.ts';
 import { quorumOf } from '../../../model/raft.ts';
@@ -9,7 +9,7 @@ import { showList } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { timeStep } from '../../../system/time-step.ts';
-import { sleep } from '../../../system/wait.ts';
+import { retry, sleep } from '../../../system/wait.ts';
 import { type MemberControl, type OwnCluster, releaseOwnCluster } from '../staging/own-cluster.ts';
 import { MOST_KEYS, probePort, StagingKeys } from '../staging/staging-keys.ts';
 import type { KvPort, ProbePort } from '../traffic.ts';
@@ -28,6 +28,11 @@ const SAMPLE_MS = { hooks: 150, hosts: 400 } as const;
 const GONE_MS = 30_000;
 /** On hosts, a client waits this long after a failure, so that a long outage does not use up the drill's keys. */
 const RETRY_MS = 200;
+/**
+ * How long a stop waits for the majority after a restart. Autopilot reports late: it can call a server healthy throughout
+ * a quick restart, and unhealthy for a second or two once it serves again.
+ */
+const AFTER_RESTART_MS = 30_000;
 
 /** A cluster that was running before the drill, and has to run after it. Its members are controlled by their services. */
 export class OwnClusterStage extends ClusterStage {
@@ -47,6 +52,7 @@ export class OwnClusterStage extends ClusterStage {
   private readonly underWay = new Set<Promise<unknown>>();
   private ended: Promise<void> | null = null;
   private putBackFailure: string | null = null;
+  private hasStopped = false;
 
   constructor(
     options: StageOptions,
@@ -219,11 +225,15 @@ export class OwnClusterStage extends ClusterStage {
       const id = own.list.members.find((each) => nameOf(own.list, each.id) === member || each.name === member)?.id;
       return { kind: 'spare', cluster, memberIn: (list) => memberOf(list, id ?? name) };
     };
-    const passes = await control.live((cluster) =>
+    const askGate = (cluster: LiveCluster) =>
       control.gate.admit(
         ids.map((name) => ({ name, service: control.service(name), permit: permitFor(name, cluster) })),
-      ),
-    );
+      );
+    const passes = await retry(() => control.live(askGate), {
+      timeoutMs: this.hasStopped ? AFTER_RESTART_MS : 0,
+      retryOn: (error) => error instanceof RefusedError && error.rule === 'margin-lost',
+      clock: this,
+    });
     for (const [at, name] of ids.entries()) this.passes.set(name, passes[at] as Pass);
   }
 
@@ -231,6 +241,7 @@ export class OwnClusterStage extends ClusterStage {
     const pass = this.passes.get(id);
     if (pass === undefined) throw new Error(`the gate has not admitted the stop of ${id}`);
     this.passes.delete(id);
+    this.hasStopped = true;
     if ((await this.control.stopMember(id, pass, isKill)) === 'shut-down') this.onlyShutsDown = true;
   }
 
