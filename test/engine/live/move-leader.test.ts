@@ -7,8 +7,8 @@ import { NO_JOURNAL } from '../../../src/engine/operations/members/step-journal.
 import { setTimeLimit } from '../../../src/engine/system/time-limit.ts';
 import { FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
 
-const ledBy = (leader: string, down = ''): MemberList =>
-  listOf(['n1', 'n2', 'n3'].map((id) => member(id, { isLeader: id === leader, healthy: id !== down })));
+const ledBy = (leader: string, ...down: string[]): MemberList =>
+  listOf(['n1', 'n2', 'n3'].map((id) => member(id, { isLeader: id === leader, healthy: !down.includes(id) })));
 
 /** Removes a member of a cluster that n1 leads, and returns what the cluster was asked to do, in order. */
 async function remove(id: string, onTransfer: (cluster: FakeCluster) => void, timeoutMs = 15_000): Promise<string[]> {
@@ -54,6 +54,11 @@ describe('the removal of a leader, on a stand-in for a cluster', () => {
 
   it('refuses the removal if a voter that is needed fails during the move', async () => {
     const losing = (cluster: FakeCluster): void => void (cluster.list = ledBy('n2', 'n3'));
+    assert.deepEqual(await remove('n1', losing), ['move to n2', 'margin-lost']);
+  });
+
+  it('refuses it also while the new leader calls the old one down', async () => {
+    const losing = (cluster: FakeCluster): void => void (cluster.list = ledBy('n2', 'n1', 'n3'));
     assert.deepEqual(await remove('n1', losing), ['move to n2', 'margin-lost']);
   });
 

@@ -152,9 +152,12 @@ export class Gate {
       await this.keeper.announce(`remove ${nameOf(first, change.id)}`);
       const listed = this.isStale(lookedAt) ? await list() : first;
       const member = memberOf(listed, change.id);
-      // The majority that a working voter leaves behind may rest on one that has just failed.
-      if (listed.leader !== null && member?.role === 'voter' && member.healthy) {
-        const refusal = refuseRemoval(await confirmOthers(cluster, listed, [member]), member, this.keeper.listHooks());
+      if (listed.leader !== null && member?.role === 'voter') {
+        // The majority that a working voter leaves behind may rest on one that has just failed. A voter that is called
+        // down may work too, because a new leader has yet to hear from it.
+        const refusal = member.healthy
+          ? refuseRemoval(await confirmOthers(cluster, listed, [member]), member, this.keeper.listHooks())
+          : refuseRemoval(listed, member, []);
         if (refusal !== null) throw refusal;
       }
     }
