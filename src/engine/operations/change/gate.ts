@@ -14,7 +14,7 @@ import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import type { Service } from '../../sites/services/service.ts';
 import { settleAll } from '../../system/parallel.ts';
-import { type Clock, REAL_CLOCK, retry } from '../../system/wait.ts';
+import { type Clock, REAL_CLOCK, retry, type WaitOptions } from '../../system/wait.ts';
 
 const ASK_MS = 2000;
 const LIST_MS = 5000;
@@ -32,6 +32,8 @@ export type Permit =
       readonly memberIn: (list: MemberList) => LiveMember | undefined;
       /** Set if the change needs more than a majority. It is given the members that are seen to work. */
       readonly findTrouble?: (list: MemberList) => string | null;
+      /** Set if the gate is to wait for voters that are down, instead of refusing at once. */
+      readonly wait?: Pick<WaitOptions, 'timeoutMs' | 'clock'>;
     }
   /** The operator was told that it serves no cluster, so it must still serve none. */
   | { readonly kind: 'idle'; readonly server: HostServer; readonly access: ClusterAccess }
@@ -111,7 +113,7 @@ export class Gate {
   ): Promise<{ [At in keyof Stops]: Pass }> {
     await this.keeper.confirmLock(stops.some(({ permit }) => permit.kind === 'spare'));
     const look = (own: readonly Stop[]) =>
-      settleAll([this.checkMajority(stops), ...own.map((stop) => this.checkIdle(stop))]);
+      settleAll([this.awaitMajority(stops), ...own.map((stop) => this.checkIdle(stop))]);
     await look(stops);
     const lookedAt = this.clock.nowMs();
     await lastLook?.();
@@ -189,6 +191,12 @@ export class Gate {
         await service?.restart?.();
       },
     };
+  }
+
+  private awaitMajority(stops: readonly Stop[]): Promise<void> {
+    const [wait] = stops.flatMap(({ permit }) => (permit.kind === 'spare' ? (permit.wait ?? []) : []));
+    const retryOn = (error: unknown): boolean => error instanceof RefusedError && error.rule === 'margin-lost';
+    return retry(() => this.checkMajority(stops), { timeoutMs: 0, ...wait, retryOn });
   }
 
   private async checkMajority(stops: readonly Stop[]): Promise<void> {

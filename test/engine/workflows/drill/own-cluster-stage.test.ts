@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { Gate, type Pass } from '../../../../src/engine/operations/change/gate.ts';
+import { Gate, type GateKeeper, type Pass } from '../../../../src/engine/operations/change/gate.ts';
 import { OwnClusterStage } from '../../../../src/engine/workflows/drill/stage/own-cluster-stage.ts';
 import { InterruptedError, type StageOptions } from '../../../../src/engine/workflows/drill/stage/stage.ts';
 import type { OwnCluster } from '../../../../src/engine/workflows/drill/staging/own-cluster.ts';
@@ -14,6 +14,7 @@ describe('the stops of a drill, on a stand-in for a cluster that reports a resta
   let stage: OwnClusterStage;
   let stopped: string[];
   let interruption: AbortController;
+  let keeper: GateKeeper;
 
   /** Calls n3 unhealthy in this many further lists. */
   function reportDown(looks: number): void {
@@ -32,9 +33,10 @@ describe('the stops of a drill, on a stand-in for a cluster that reports a resta
     cluster = new FakeCluster(listOf(NAMES.map((name) => member(name))));
     stopped = [];
     interruption = new AbortController();
+    keeper = { confirmLock: async () => {}, listHooks: () => [], announce: async () => {} };
     const control = {
       reach: 'hosts',
-      gate: new Gate(undefined, cluster.time),
+      gate: new Gate(keeper, cluster.time),
       live: (work: (live: FakeCluster) => unknown) => work(cluster),
       service: (name: string) => ({ kind: 'systemd', isRunning: async () => true, stop: () => stopped.push(name) }),
       stopMember: (_name: string, pass: Pass) => pass.stop(),
@@ -64,6 +66,16 @@ describe('the stops of a drill, on a stand-in for a cluster that reports a resta
     assert.ok(cluster.nowMs >= 3 * LOOK_MS, 'the stop came after a list in which n3 was healthy');
   });
 
+  it('also waits if the report comes while a slow link holds up the record of the stop', async () => {
+    await restart('n3');
+    keeper.announce = async () => {
+      reportDown(2);
+      await cluster.time.pause(2000);
+    };
+    await restart('n2');
+    assert.deepEqual(stopped, ['n3', 'n2']);
+  });
+
   it('leaves the next member running if that one stays down', async () => {
     await restart('n3');
     reportDown(Infinity);
@@ -85,5 +97,15 @@ describe('the stops of a drill, on a stand-in for a cluster that reports a resta
     };
     await assert.rejects(restart('n2'), InterruptedError);
     assert.deepEqual(stopped, ['n3']);
+  });
+
+  it('makes no trial restart after Ctrl-C during the look that allows it', async () => {
+    Object.assign(stage.own.plan, { isRecovery: true, steps: [{ members: ['n2', 'n3'] }] });
+    cluster.onLook = (list) => {
+      interruption.abort();
+      return list;
+    };
+    await assert.rejects(stage.up(), InterruptedError);
+    assert.deepEqual(stopped, []);
   });
 });

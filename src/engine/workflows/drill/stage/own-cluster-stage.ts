@@ -1,5 +1,5 @@
 import fs from 'node:fs';
-import { InspectorError, RefusedError } from '../../../errors.ts';
+import { InspectorError } from '../../../errors.ts';
 import type { ClusterKind, LiveCluster } from '../../../live/cluster.ts';
 import { memberOf, nameOf } from '../../../live/member-list.ts';
 import { quorumOf } from '../../../model/raft.ts';
@@ -9,7 +9,7 @@ import { showList } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { timeStep } from '../../../system/time-step.ts';
-import { retry, sleep } from '../../../system/wait.ts';
+import { sleep } from '../../../system/wait.ts';
 import { type MemberControl, type OwnCluster, releaseOwnCluster } from '../staging/own-cluster.ts';
 import { MOST_KEYS, probePort, StagingKeys } from '../staging/staging-keys.ts';
 import type { KvPort, ProbePort } from '../traffic.ts';
@@ -219,21 +219,18 @@ export class OwnClusterStage extends ClusterStage {
   /** @param isOutage Whether the drill takes the majority away on purpose, which the operator has confirmed. */
   private async admit(ids: readonly string[], isOutage: boolean): Promise<void> {
     const { control, own } = this;
+    const wait = { timeoutMs: this.hasStopped ? AFTER_RESTART_MS : 0, clock: this };
     const permitFor = (name: string, cluster: LiveCluster): Permit => {
       if (isOutage) return { kind: 'drill-fault' };
       const member = own.rows.find((row) => nameInDrill(row) === name)?.member ?? name;
       const id = own.list.members.find((each) => nameOf(own.list, each.id) === member || each.name === member)?.id;
-      return { kind: 'spare', cluster, memberIn: (list) => memberOf(list, id ?? name) };
+      return { kind: 'spare', cluster, memberIn: (list) => memberOf(list, id ?? name), wait };
     };
-    const askGate = (cluster: LiveCluster) =>
+    const passes = await control.live((cluster) =>
       control.gate.admit(
         ids.map((name) => ({ name, service: control.service(name), permit: permitFor(name, cluster) })),
-      );
-    const passes = await retry(() => control.live(askGate), {
-      timeoutMs: this.hasStopped ? AFTER_RESTART_MS : 0,
-      retryOn: (error) => error instanceof RefusedError && error.rule === 'margin-lost',
-      clock: this,
-    });
+      ),
+    );
     for (const [at, name] of ids.entries()) this.passes.set(name, passes[at] as Pass);
   }
 
@@ -252,6 +249,7 @@ export class OwnClusterStage extends ClusterStage {
     for (const id of [...victims.toReversed(), ...this.members.filter((name) => !victims.includes(name))]) {
       await this.onHost(id, 'restart the service as a trial', async () => {
         await this.admit([id], false);
+        this.checkSignal();
         await this.usePass(id, false);
         await this.control.startMember(id);
       });
