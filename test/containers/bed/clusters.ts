@@ -84,6 +84,12 @@ export abstract class ContainerCluster {
   }
 }
 
+/**
+ * The port of the machine for the nth container that listens on `port`. It is below 32768, because the kernel gives
+ * the higher ports to outgoing connections, and an engine cannot publish a port that one of those holds.
+ */
+const publishedPort = (n: number, port: number): number => 8000 + 2000 * n + port;
+
 /** Three containers on one network of a machine, which know each other by name, as those of a compose file do. */
 export async function onOneMachine(machine: Machine, stem: string, port: number): Promise<Member[]> {
   await machine.engine('network', 'inspect', stem).catch(() => machine.engine('network', 'create', stem));
@@ -91,15 +97,15 @@ export async function onOneMachine(machine: Machine, stem: string, port: number)
     machine,
     container: `${stem}-${n}`,
     peerHost: `server${n}`,
-    port: 10_000 * n + port,
-    network: [`--network=${stem}`, `--network-alias=server${n}`, `--publish=${10_000 * n + port}:${port}`],
+    port: publishedPort(n, port),
+    network: [`--network=${stem}`, `--network-alias=server${n}`, `--publish=${publishedPort(n, port)}:${port}`],
   }));
 }
 
 /** Three more on the network of those, under other names and ports. */
 export function beside(members: readonly Member[], stem: string, port: number): Member[] {
   return members.map(({ machine, network: [network = ''] }, at) => {
-    const published = 10_000 * (at + 1) + 1000 + port;
+    const published = publishedPort(at + 1, port) + 1000;
     return {
       machine,
       container: `${stem}-${at + 1}`,
