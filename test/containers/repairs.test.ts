@@ -80,9 +80,9 @@ describe('containers on hosts', function () {
   this.timeout(600_000);
   const bed = useContainers('docker', 'docker', 'docker');
 
-  it('are started by what doctor prints, and block old voters until these are added again', async function () {
+  async function startVault(context: Mocha.Context): Promise<VaultContainers> {
     const program = hashicorpBinary('vault');
-    skipWithout(this, 'missing' in program ? program.missing : null);
+    skipWithout(context, 'missing' in program ? program.missing : null);
     const network = ['--publish=8200:8200', '--publish=8201:8201'];
     const members = bed().machines.map((machine) => ({
       machine,
@@ -91,7 +91,34 @@ describe('containers on hosts', function () {
       port: 8200,
       network,
     }));
-    const vault = await new VaultContainers(bed(), members).start();
+    return new VaultContainers(bed(), members).start();
+  }
+
+  it('show a closed peer port of an idle Vault', async function () {
+    const vault = await startVault(this);
+    const [first, second, third] = bed().machines as [Machine, Machine, Machine];
+    const diagnose = async () => {
+      const words = ['doctor', '--host', 'm1,m2,m3', ...vault.flags.slice(0, 2), '--json'];
+      return JSON.parse((await bed().spawnCli(words).ended).stdout).data.diagnosis;
+    };
+    const filter = (verb: string) => {
+      const rule = `ip rule ${verb} to ${third.address} ipproto tcp dport 8201 blackhole`;
+      return Promise.all([first, second].map((machine) => machine.run('sh', '-c', rule)));
+    };
+    try {
+      await waitFor('a healthy report', async () => (await diagnose()) === null, 120_000);
+      await filter('add');
+      const diagnosis = await diagnose().finally(() => filter('del'));
+      assert.deepEqual([diagnosis?.cause, diagnosis?.servers], ['cut-off', ['m3']]);
+      assert.match(diagnosis.evidence.join('\n'), /from m1 to m3 at [\d.]+:8201 gets no answer/);
+    } finally {
+      await vault.remove();
+    }
+  });
+
+  it('are started by what doctor prints, and block old voters until these are added again', async function () {
+    const vault = await startVault(this);
+    const { members } = vault;
     const [first, second, survivor] = bed().machines as [Machine, Machine, Machine];
     await vault.lose(members[0]!);
     await second.engine('stop', 'vault');

@@ -11,6 +11,8 @@ export interface HealthRules {
   readonly clusterSetting: { readonly name: string; readonly usual: string } | null;
   /** The port on which the servers gossip, beside that of Raft. Null if the product has no gossip. */
   readonly gossipPort: ((settings: ReadonlyMap<string, string>) => number) | null;
+  /** Set if a server that the others cannot reach may be reported as healthy, so that its ports have to be tried. */
+  readonly hidesClosedPorts?: true;
   /** Whether each request waits for every endpoint, so that members that are down should be left out. */
   readonly waitsForEveryEndpoint: boolean;
   /** Parses the page at `/metrics` of a member's client URL. Null if the product has no such page. */

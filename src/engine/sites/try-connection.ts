@@ -7,7 +7,7 @@ const ANSWERS: readonly Reach[] = ['open', 'closed', 'silent'];
 const SPARE_MS = 60_000;
 
 /**
- * Has a host try a TCP connection with one of its own programs: bash, perl, python, curl or nc.
+ * Has a host try a TCP connection with one of its own programs: bash, perl, python, nc or curl.
  * @returns Null if none of them gives a clear answer.
  * @throws {HostError} If the host cannot be asked.
  */

@@ -81,6 +81,18 @@ describe('trying a connection from a host', () => {
       assert.deepEqual(answers, Object.keys(at));
     });
 
+  it('sends nothing to the port from a host that has both curl and nc', async function () {
+    const programs = { curl: locate('curl'), nc: locate('nc.openbsd') };
+    if (Object.values(programs).includes(undefined)) skipSaying(this, 'curl or nc.openbsd is not installed');
+    const host = hostWith((bin) => {
+      for (const [name, program] of Object.entries(programs)) fs.symlinkSync(program!, path.join(bin, name));
+    });
+    const received = new Promise((resolve) =>
+      listener.once('connection', (socket) => socket.once('close', () => resolve(socket.bytesRead))),
+    );
+    assert.deepEqual([await tryConnection(host, at.open, 2000), await received], ['open', 0]);
+  });
+
   it('gives no answer on a host without such a program', async () => {
     const host = hostWith(() => undefined);
     assert.equal(await tryConnection(host, at.open, 1000), null);

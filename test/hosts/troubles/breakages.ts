@@ -24,6 +24,8 @@ export interface Breakage {
   readonly hasRemedy?: true;
   /** Set if the cluster takes no write until it is repaired. */
   readonly refusesWrites?: true;
+  /** Set if nothing is written after the fault, so that no lag gives it away. */
+  readonly staysIdle?: true;
   /** What the diagnosis has to contain. */
   readonly says?: RegExp;
   /** Takes back what `make` has set up and the repair has left. */

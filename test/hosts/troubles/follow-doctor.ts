@@ -61,14 +61,15 @@ export function useHealingBed(product: BedOptions['product'], more: Partial<BedO
 /** @param meanwhile Further checks of the broken cluster. */
 export async function breakAndRepair(
   bed: Bed,
-  { cause, title, make, byHand, asksEndpoints, fails, hasRemedy, refusesWrites, says, cleanUp }: Breakage,
+  { cause, title, make, byHand, asksEndpoints, fails, hasRemedy, refusesWrites, staysIdle, says, cleanUp }: Breakage,
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
   const product = bed.installer.name;
   const keys = await writeKeys(bed, 'kept', 3);
   await make(bed);
   // This waits for the election, if the broken server was the leader.
-  if (!refusesWrites && !['majority-lost', 'quota-full'].includes(cause)) await bed.put('kept-1', keys['kept-1']!, 1);
+  if (!refusesWrites && !staysIdle && !['majority-lost', 'quota-full'].includes(cause))
+    await bed.put('kept-1', keys['kept-1']!, 1);
 
   const { exit, data, next, said } = await doctor(bed, asksEndpoints && ['--endpoint', bed.endpoint(1)]);
   if (LOGS !== undefined) {

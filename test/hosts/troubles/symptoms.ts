@@ -123,6 +123,16 @@ export const SYMPTOMS: readonly Breakage[] = [
   },
   closedWhileHealthy('consul', 8301),
   closedWhileHealthy('nomad', 4648),
+  {
+    cause: 'cut-off',
+    title: 'its peer port is closed while nothing is written',
+    products: ['vault'],
+    staysIdle: true,
+    make: (bed) => makeFollower(bed).then(() => closePorts(bed, 3, 'add', 8201)),
+    says: /from vault-1 to vault-3 at [\d.]+:8201 gets no answer/,
+    fails: 'members',
+    byHand: (bed) => closePorts(bed, 3, 'del', 8201),
+  },
   closedOnLeader('vault', 8201),
   closedOnLeader('consul', 8300),
   {

@@ -21,6 +21,7 @@ export function healthRules(kind: HashicorpKind, title: string): HealthRules {
     loadLogRules: async () => (await import('./log-messages.ts')).logRules[kind],
     clusterSetting: CLUSTER_SETTINGS[kind],
     gossipPort: GOSSIP_PORTS[kind],
+    hidesClosedPorts: true,
     disarmCommand: null,
     compactionAdvice: null,
     movesAllVoters: true,

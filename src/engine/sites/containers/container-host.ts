@@ -124,7 +124,8 @@ export class ContainerHost implements Host, Container, Controls {
       name: this.name,
       run: async (script, args = [], options = {}) => {
         const words = ['exec', this.containerName, '/bin/sh', '-c', script, 'sh', ...args];
-        if (!this.isLocal) return (await this.engine()).call(words, options);
+        // The engine is that of root, whoever runs the script in the container.
+        if (!this.isLocal) return (await this.engine()).call(words, { ...options, asLoginUser: false });
         const shell = new ServerShell(this.name);
         return this.runIn(shell, script, args, options).finally(() => shell.close());
       },
@@ -158,9 +159,8 @@ export class ContainerHost implements Host, Container, Controls {
   async reachAsServer(address: string, timeoutMs: number): Promise<Reach | null> {
     const own = await this.look();
     if (!hasProcess(own)) return null;
-    const sharesNetwork = own.HostConfig.NetworkMode === 'host' && !this.isLocal;
-    const place = sharesNetwork ? this.machine : insideNetworkOf(await this.engine(), own, this.image);
-    return tryConnection(place, address, timeoutMs);
+    if (this.isLocal) return tryConnection(insideNetworkOf(await this.engine(), own, this.image), address, timeoutMs);
+    return tryConnection(own.HostConfig.NetworkMode === 'host' ? this.machine : this.inside(), address, timeoutMs);
   }
 
   async runProgram(words: readonly string[], timeoutMs: number): Promise<HostResult> {

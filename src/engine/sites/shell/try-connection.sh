@@ -44,6 +44,12 @@ socket.create_connection((sys.argv[1], int(sys.argv[2])), int(sys.argv[3]))' "$n
   answer_by_reason
 done
 
+if has nc; then
+  said=$(nc -v -z -w "$seconds" "$name" "$port" 2>&1 </dev/null) && answer open
+  answer_by_reason
+fi
+
+# curl comes late because it sends a request, which Consul logs as an error on its port for Raft.
 if has curl; then
   case $name in *:*) url="http://[$name]:$port/" ;; *) url="http://$name:$port/" ;; esac
   said=$(curl -q -g -s -v -I -o /dev/null --noproxy '*' --max-time "$seconds" -w 'took=%{time_connect}' "$url" 2>&1)
@@ -55,14 +61,10 @@ if has curl; then
   case $code in 6 | 28) answer silent ;; 7) answer_by_reason ;; esac
 fi
 
-if has nc; then
-  said=$(nc -v -z -w "$seconds" "$name" "$port" 2>&1 </dev/null) && answer open
+# Some builds of BusyBox have neither -v nor -z. If such an nc is still running at the end, it may be connected.
+if has nc && has timeout; then
+  said=$(timeout $((seconds + 2)) nc -w "$seconds" "$name" "$port" 2>&1 </dev/null >/dev/null) && answer open
   answer_by_reason
-  # Some builds of BusyBox have neither -v nor -z. If such an nc is still running at the end, it may be connected.
-  if has timeout; then
-    said=$(timeout $((seconds + 2)) nc -w "$seconds" "$name" "$port" 2>&1 </dev/null >/dev/null) && answer open
-    answer_by_reason
-  fi
 fi
 
 answer unknown

@@ -58,6 +58,12 @@ describe('the connections between the servers', () => {
     assert.deepEqual(charge('ab', 'a>c', { reach: null }), [0, 0, 0]);
   });
 
+  it('blames a server that is well if no other one reaches its port for Raft, which works elsewhere', () => {
+    assert.deepEqual(charge('abc', 'a>c b>c'), [0, 0, 2]);
+    assert.deepEqual(charge('abc', 'a>c'), [0, 0, 0]);
+    assert.deepEqual(charge('abc', 'a>b a>c b>a b>c c>a c>b'), [0, 0, 0]);
+  });
+
   it('blames a server that is well only if no other one reaches its port for gossip, which works elsewhere', () => {
     const gossip = { port: 'gossip' } as const;
     const chargeGossip = (well: string, failing: string, more = {}) => charge(well, failing, more, 'abc', gossip);

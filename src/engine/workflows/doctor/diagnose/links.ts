@@ -1,6 +1,8 @@
 // Decides which of the connections that were tried between the servers are faults, and whose.
 import type { Reach } from '../../../sites/host.ts';
 
+const PORTS = ['raft', 'gossip'] as const;
+
 export interface LinkEnd {
   readonly host: string;
   /** Whether it is a healthy member that answers requests. */
@@ -12,7 +14,7 @@ export interface TriedLink {
   readonly from: string;
   readonly to: string;
   readonly address: string;
-  readonly port: 'raft' | 'gossip';
+  readonly port: (typeof PORTS)[number];
   /** Null if it could not be tried. */
   readonly reach: Reach | null;
   /** Whether the server is known to listen at that address. */
@@ -37,7 +39,7 @@ export function isBroken({ reach, port, isListening }: TriedLink): boolean {
 /** A failed connection is charged to the end that is cut off from all others, or else to each end that is not well. */
 export function judgeLinks(own: LinkEnd, ends: readonly LinkEnd[], links: readonly TriedLink[]): LinkFindings {
   const mine = links.filter(({ from, to }) => from === own.host || to === own.host);
-  if (own.isWell) return { brokenLinks: findClosedGossip(own, ends, links).map(describeLink) };
+  if (own.isWell) return { brokenLinks: PORTS.flatMap((port) => findClosed(port, own, ends, links)).map(describeLink) };
   if (mine.length === 0) return { brokenLinks: [] };
   const isAtFault = (host: string): boolean =>
     ends.some((end) => end.host === host && !end.isWell) && isIsolated(host, links);
@@ -55,11 +57,17 @@ export function judgeLinks(own: LinkEnd, ends: readonly LinkEnd[], links: readon
 
 /**
  * A server whose port for gossip is closed is declared failed, announces itself again, and so is well part of the time.
- * If no server can be reached at that port, gossip may use another network.
+ * One whose port for Raft is closed is well until it misses its leader, or in Vault until it falls behind.
+ * If no server can be reached at that port, the servers may use another network.
  */
-function findClosedGossip(own: LinkEnd, ends: readonly LinkEnd[], links: readonly TriedLink[]): TriedLink[] {
+function findClosed(
+  port: TriedLink['port'],
+  own: LinkEnd,
+  ends: readonly LinkEnd[],
+  links: readonly TriedLink[],
+): TriedLink[] {
   const isWell = (host: string): boolean => ends.some((end) => end.host === host && end.isWell);
-  const tried = links.filter(({ from, port, reach }) => port === 'gossip' && reach !== null && isWell(from));
+  const tried = links.filter((link) => link.port === port && link.reach !== null && isWell(link.from));
   const incoming = tried.filter(({ to }) => to === own.host);
   const isClosed = incoming.length > 1 && incoming.every(isBroken);
   return isClosed && tried.some(({ reach }) => reach === 'open') ? incoming : [];
@@ -68,7 +76,7 @@ function findClosedGossip(own: LinkEnd, ends: readonly LinkEnd[], links: readonl
 /** Whether all connections to one of its ports fail, or all that it opens to one port of the others. */
 function isIsolated(host: string, links: readonly TriedLink[]): boolean {
   return (['from', 'to'] as const).some((end) =>
-    (['raft', 'gossip'] as const).some((port) => {
+    PORTS.some((port) => {
       const tried = links.filter((link) => link[end] === host && link.port === port && link.reach !== null);
       // A single connection does not show which of its ends is at fault.
       return tried.length > 1 && tried.every(isBroken);

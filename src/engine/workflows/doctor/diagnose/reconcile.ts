@@ -100,7 +100,7 @@ function correctMembers(found: Diagnosed): DoctorCheck[] {
     if (cause === OTHER_HISTORY) return wrong('members', `the data on ${host} has another history`, FOLLOW);
     if (!found.hasLeader || server === null || isSpare) return [];
     if (cause === CUT_OFF && member?.healthy === true && failsRequests !== true)
-      return wrong('members', `${host} is healthy for now, but the others cannot reach its port for gossip`, FOLLOW);
+      return wrong('members', `${host} is healthy for now, but the others cannot reach one of its peer ports`, FOLLOW);
     if (found.joinsByItself && failsToStart(server))
       return wrong('members', `the server on ${host} fails to start`, FOLLOW);
     return server.isRunning ? wrong('members', `${host} is running, but does not serve this cluster`, FOLLOW) : [];

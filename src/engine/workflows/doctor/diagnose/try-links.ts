@@ -21,7 +21,7 @@ export interface Peer {
   readonly isWell: boolean;
 }
 
-/** Tries every pair of which one is not well. Between servers that are well, it tries only the port for gossip. */
+/** Tries every pair of which one is not well. The other pairs are tried only if the product hides closed ports. */
 export async function tryLinks(peers: readonly Peer[]): Promise<TriedLink[]> {
   const targets = peers.filter(({ server }) => EXPECTS_PEERS.includes(server.state?.state ?? ''));
   // The host of a stopped server still has its network. A stopped container has none.
@@ -30,12 +30,9 @@ export async function tryLinks(peers: readonly Peer[]): Promise<TriedLink[]> {
     const others = sources.filter((from) => from !== to);
     const callers = others.filter((from) => !(from.isWell && to.isWell));
     const wellCallers =
-      to.found.product.health.gossipPort === null ? [] : others.filter((from) => from.isWell && to.isWell);
+      to.found.product.health.hidesClosedPorts === true ? others.filter((from) => from.isWell && to.isWell) : [];
     const ports = callers.length + wellCallers.length === 0 ? [] : await findPorts(to);
-    return Promise.all([
-      ...ports.map((port) => tryPort(to, port, callers)),
-      ...ports.filter(({ port }) => port === 'gossip').map((port) => tryFromOneFirst(to, port, wellCallers)),
-    ]);
+    return Promise.all(ports.flatMap((port) => [tryPort(to, port, callers), tryFromOneFirst(to, port, wellCallers)]));
   });
   return (await Promise.all(tries)).flat(2);
 }
