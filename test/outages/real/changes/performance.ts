@@ -34,7 +34,7 @@ export class Performance {
     private readonly story: ChangeStory,
   ) {
     this.witness = new Witness(site);
-    this.team = new Team(site, this.witness);
+    this.team = new Team(site, this.witness, story);
   }
 
   get trail(): readonly string[] {

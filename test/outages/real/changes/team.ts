@@ -4,6 +4,7 @@ import type { Running } from '../../../hosts/bed/processes.ts';
 import { findRefusal } from '../robot.ts';
 import { type Answer, readAnswer } from '../terminal.ts';
 import type { Site } from './site.ts';
+import type { ChangeStory } from './story.ts';
 import type { Witness } from './witness.ts';
 
 export type Person = 'alice' | 'bob' | 'carol';
@@ -20,13 +21,15 @@ export function isExecution(line: string): boolean {
 }
 
 /** Saves the rehearsal, and shortens the waits for a member that does not come back. */
-function shorten(line: string): string {
+function shorten(line: string, { event }: ChangeStory): string {
   if (line.startsWith('raft-inspector recover run ') && !line.includes('--skip-rehearsal'))
     return `${line} --skip-rehearsal`;
   if (!isExecution(line) || line.includes('--timeout')) return line;
   // An upgrade applies the limit to each member, and a change of the members to the whole command.
   if (line.startsWith('raft-inspector upgrade run ')) return `${line} --timeout 25s`;
-  return line.startsWith('raft-inspector member ') ? `${line} --timeout 75s` : line;
+  if (!line.startsWith('raft-inspector member ')) return line;
+  // A host without power slows down every look at the cluster.
+  return `${line} --timeout ${event === 'power' ? 150 : 75}s`;
 }
 
 export class Team {
@@ -46,6 +49,7 @@ export class Team {
   constructor(
     private readonly site: Site,
     private readonly witness: Witness,
+    private readonly story: ChangeStory,
   ) {
     this.original = [...site.listAcknowledged()];
   }
@@ -66,7 +70,7 @@ export class Team {
     if (verdict !== 'none' && !this.history.some((each) => each.line === line)) this.announce(atRisk);
 
     site.note(`${who}$ ${line}`);
-    const running = site.start(who, shorten(line));
+    const running = site.start(who, shorten(line, this.story));
     if (who === 'alice') this.running = running;
     if (stopsCluster) witness.isOutageConfirmed = true;
     const answer = { ...(await readAnswer(running, site.note, site.commandLimitMs)), line };
