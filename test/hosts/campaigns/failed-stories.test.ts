@@ -18,6 +18,8 @@ const CHANGES = [
   ['nomad', 'rebuild/start1/crash'],
   ['vault', 'move/start1/crash'],
   ['etcd', 'move/start1/power'],
+  // The leader is replaced, and the new one has yet to miss the host that is off.
+  ['vault', 'move/start1/power'],
   // Autopilot removes the failed voter before the change ends.
   ['consul', 'move/start1/power'],
 ] as const;

@@ -1,5 +1,6 @@
 // A change on hosts takes long enough for another voter to fail, and goes on as long as there is a majority.
 import type { LiveCluster } from '../../live/cluster.ts';
+import { awaitsReports, waitForReports } from '../../live/confirm-voters.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { type MemberList, nameOf } from '../../live/member-list.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -26,11 +27,13 @@ export async function warnOfFailedVoters(
     return list?.leader == null ? null : list;
   };
   // The last look must not use up the time of the command.
-  const list = await waitUntil(look, { timeoutMs: withinTimeLimit(2 * LAST_LOOK_MS) / 2, endsEarly: true, clock });
-  if (list === null) {
-    const message = 'no leader has answered since the change, so it is not known whether all voters are up';
+  const first = await waitUntil(look, { timeoutMs: withinTimeLimit(2 * LAST_LOOK_MS) / 2, endsEarly: true, clock });
+  const unchecked = (reason: string): Finding[] => {
+    const message = `${reason}, so it is not known whether all voters are up`;
     return isDone ? [finding('voters-unchecked', 'warn', message, { fix: 'Check the list of members' })] : [];
-  }
+  };
+  const list = first && (await waitForReports(cluster, first, clock));
+  if (list?.leader == null) return unchecked('the cluster has no leader that answers');
   const isBystander = (id: string): boolean =>
     plan.members.some((member) => member.id === id && member.healthy) &&
     plan.steps.every(({ target }) => target !== id);
@@ -46,5 +49,6 @@ export async function warnOfFailedVoters(
         fix: 'Find out why it has failed, and start it or add another member',
       }),
     );
-  return [...down, ...dropped];
+  const unreported = awaitsReports(list) ? unchecked('a voter has not reported to the new leader yet') : [];
+  return [...down, ...dropped, ...unreported];
 }

@@ -29,7 +29,13 @@ describe('the last look after a change of the members', () => {
     assert.deepEqual(await look(true, { leader: '2', members: [voter('2', true)] }), ['n1']);
   });
 
-  it('says so if none comes', async () => {
+  it('waits for the voters to report to a new leader, and says so if one has not', async () => {
+    const early = { leader: '2', members: [{ ...voter('1', false), isUnknown: true }, voter('2', true)] };
+    assert.deepEqual(await look(true, early, early, { leader: '2', members: members.slice(0, 2) }), ['n1']);
+    assert.deepEqual(await look(true, early), ['voters-unchecked']);
+  });
+
+  it('says so if no leader answers', async () => {
     assert.deepEqual(await look(true), ['voters-unchecked']);
   });
 
