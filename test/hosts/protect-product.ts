@@ -135,6 +135,11 @@ export function describeProtection(product: Product): void {
     });
 
     it('leaves a member that is cut off from its peers', async () => {
+      // Autopilot can remove the member after it is back. The cluster would then not survive the loss of a host.
+      if (product === 'consul' || product === 'nomad') {
+        const route = 'operator/autopilot/configuration';
+        await callApi(bed, 1, route, { ...(await callApi<object>(bed, 1, route)), CleanupDeadServers: false });
+      }
       const n = findReadHost();
       const peers = bed.members.filter((other) => other !== n).map((other) => bed.address(other));
       await bed.root(n, 'for peer; do ip route replace blackhole "$peer"; done', ...peers);
