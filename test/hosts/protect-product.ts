@@ -6,7 +6,7 @@ import { issueClient } from '../../src/engine/raft/adapters/certificates.ts';
 import { pause } from '../helpers/pause.ts';
 import { METRICS, readCompleteMs, readEvents, readLedger, startClient } from './backup-helpers.ts';
 import { type Bed, type Running, useBed, waitFor } from './bed/bed.ts';
-import { callApi } from './bed/products/hashicorp.ts';
+import { callApi, keepFailedServers } from './bed/products/hashicorp.ts';
 import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
 import { previewAndExecute } from './run-helpers.ts';
 
@@ -136,10 +136,7 @@ export function describeProtection(product: Product): void {
 
     it('leaves a member that is cut off from its peers', async () => {
       // Autopilot can remove the member after it is back. The cluster would then not survive the loss of a host.
-      if (product === 'consul' || product === 'nomad') {
-        const route = 'operator/autopilot/configuration';
-        await callApi(bed, 1, route, { ...(await callApi<object>(bed, 1, route)), CleanupDeadServers: false });
-      }
+      await keepFailedServers(bed);
       const n = findReadHost();
       const peers = bed.members.filter((other) => other !== n).map((other) => bed.address(other));
       await bed.root(n, 'for peer; do ip route replace blackhole "$peer"; done', ...peers);

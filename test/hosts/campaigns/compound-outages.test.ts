@@ -14,13 +14,12 @@ import type { Stage } from '../../outages/real/stage.ts';
 import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
 import { parseStory } from '../../outages/story.ts';
 import { waitFor } from '../bed/bed.ts';
-import { callApi } from '../bed/products/hashicorp.ts';
+import { keepFailedServers } from '../bed/products/hashicorp.ts';
 
 for (const where of ['on its host', 'in the case'])
   itAfter({ product: 'consul' }, '3/write', `keeps the writes that a start cuts from a log ${where}`, async (stage) => {
     const { bed } = stage;
-    const route = 'operator/autopilot/configuration';
-    await callApi(bed, 1, route, { ...(await callApi<object>(bed, 1, route)), CleanupDeadServers: false });
+    await keepFailedServers(bed);
     await playEvents(stage, 'lag:3,crash:1,nolog:2,start:2,start:3,write');
     // The new history has to be of a later term than any entry on the stopped disk.
     for (let round = 0; round < 3; round++) await playEvents(stage, 'crash:2,crash:3,start:2,start:3,write');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
 import { type Bed, useBed, waitFor } from '../bed/bed.ts';
-import { callApi } from '../bed/products/hashicorp.ts';
+import { callApi, keepFailedServers } from '../bed/products/hashicorp.ts';
 import { recover } from '../recover-product.ts';
 import { recoverRun, writeKeys } from '../run-helpers.ts';
 import { BREAKAGES, makeFollower, onHost } from '../troubles/breakages.ts';
@@ -58,8 +58,7 @@ describe('a Consul follower that runs on a full disk', function () {
   const bed = useBed({ product: 'consul', electionMs: 2000 });
 
   it('is not offered a start, and catches up once there is space', async () => {
-    const route = 'operator/autopilot/configuration';
-    await callApi(bed(), 1, route, { ...(await callApi<object>(bed(), 1, route)), CleanupDeadServers: false });
+    await keepFailedServers(bed());
     await makeFollower(bed());
     await onHost(bed(), 'fallocate -l $(df -B1 --output=avail $data | tail -n 1) $data/filler');
     for (let at = 0; at < 8; at++) await bed().put(`large-${at}`, 'x'.repeat(100_000), 1);

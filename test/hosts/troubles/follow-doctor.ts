@@ -5,7 +5,7 @@ import path from 'node:path';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
 import type { Envelope } from '../../helpers/cli.ts';
 import { type Bed, type BedOptions, useBed, waitFor } from '../bed/bed.ts';
-import { callApi } from '../bed/products/hashicorp.ts';
+import { keepFailedServers } from '../bed/products/hashicorp.ts';
 import { KUBEADM_INSTALLER } from '../bed/products/kubeadm.ts';
 import { writeKeys } from '../run-helpers.ts';
 import { type Breakage, BREAKAGES, type Troubled } from './breakages.ts';
@@ -39,13 +39,6 @@ export async function type(bed: Bed, line: string, followsUp = true): Promise<vo
   const next = /^Next: (.*(?:\n +\S.*)*)/m.exec(stderr)?.[1]?.split(/\n +/) ?? [];
   const last = followsUp ? next.findIndex((step) => step.includes(' --execute')) : -1;
   for (const [at, step] of next.slice(0, last + 1).entries()) await type(bed, step, at === last);
-}
-
-/** Autopilot would remove a failed server at a moment that the test cannot know. */
-async function keepFailedServers(bed: Bed): Promise<void> {
-  if (!['consul', 'nomad'].includes(bed.installer.name)) return;
-  const route = 'operator/autopilot/configuration';
-  await callApi(bed, 1, route, { ...(await callApi<object>(bed, 1, route)), CleanupDeadServers: false });
 }
 
 /** A bed that is made anew only after a test has failed, because every other test ends with a healthy cluster. */

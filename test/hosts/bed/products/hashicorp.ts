@@ -61,6 +61,13 @@ export async function callApi<T>(bed: Bed, n: number, route: string, body?: obje
   return JSON.parse(text || 'null') as T;
 }
 
+/** Autopilot would remove a failed server at a moment that the test cannot know. */
+export async function keepFailedServers(bed: Bed): Promise<void> {
+  if (!['consul', 'nomad'].includes(bed.installer.name)) return;
+  const route = 'operator/autopilot/configuration';
+  await callApi(bed, 1, route, { ...(await callApi<object>(bed, 1, route)), CleanupDeadServers: false });
+}
+
 /** @param servers What autopilot says of each server. */
 export function assertVoters(
   bed: Bed,
