@@ -67,6 +67,12 @@ export const MEMBERSHIP = {
       cause: 'Another command is changing this cluster. The message names who runs it, and since when.',
       remedy: 'Wait until that command has ended. The lock of one that was killed ends after 15 seconds.',
     },
+    'no-lock': {
+      cause:
+        'An upgrade or a drill can lock neither the hosts nor a key of the cluster, so another one could stop a second voter.',
+      remedy:
+        'Name the hosts, or use credentials that may write the key `raft-inspector/upgrade`. Lift the rule if nothing else changes the cluster meanwhile.',
+    },
     'last-voter': {
       cause: 'The member is the only voter.',
       remedy: 'Add and promote another member first.',

@@ -55,6 +55,11 @@ export const UPGRADES = {
       cause: 'A member takes clients on other machines, and would not, or does not, after its restart.',
       remedy: 'Correct the address at which it listens. Lift the rule if the clients are meant to use another one.',
     },
+    'no-snapshot': {
+      cause:
+        'The upgrade would begin without a snapshot, because no host is named, none could be taken or kept, or that of the plan is gone.',
+      remedy: 'Take one with `snapshot save`, and give it as `--snapshot`. Lift the rule if you have another backup.',
+    },
     'snapshot-unfit': {
       cause: '`--snapshot` names a file that is damaged or belongs to another cluster.',
       remedy: 'Take a new snapshot with `snapshot save`.',

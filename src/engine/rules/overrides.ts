@@ -12,6 +12,8 @@ const UPGRADE = [
   'precondition-unmet',
   'trial-failed',
   'client-address',
+  'no-snapshot',
+  'no-lock',
 ] as const;
 const APPLY = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
 
@@ -43,6 +45,7 @@ export const OVERRIDES = {
     'not-authorized',
     'not-isolated',
     'peers-unreachable',
+    'no-lock',
   ],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
@@ -52,5 +55,5 @@ export const OVERRIDES = {
   'leader stepdown': ['target-lagging'],
   'upgrade plan': UPGRADE,
   'upgrade run': UPGRADE,
-  'upgrade abort': ['trial-failed', 'client-address'],
+  'upgrade abort': ['trial-failed', 'client-address', 'no-lock'],
 } as const satisfies Readonly<Record<string, readonly RuleId[]>>;
