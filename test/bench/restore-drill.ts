@@ -116,7 +116,7 @@ for (const name of options.only.split(',')) {
   const rounds: number[][] = [];
   try {
     for (let round = 0; round < Number(options.rounds); round++) {
-      const real = await timeOnEmptyTargets(stage, ['recover', 'run', '--data-on-hosts', '--case', `case-${round}`]);
+      const real = await timeOnEmptyTargets(stage, ['recover', 'run', '--case', `case-${round}`]);
       const drill = await timeOnEmptyTargets(stage, ['drill', 'run', 'restore']);
       const [checks = 0, cleanUp = 0] = ['check', 'clean up'].map(
         (phase) => (drill.data as DrillRecord).phases.find((each) => each.name === phase)!.durationMs / 1000,

@@ -31,6 +31,7 @@ import type { RunReport } from '../../engine/model/run-report.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { fetchCopy } from '../../engine/sites/paths/remote-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { watchForKill } from '../../engine/system/remove-at-end.ts';
 import { type PreparedRun, prepareRun } from '../../engine/workflows/recover/run/run.ts';
 import type { Interfaces } from '@oclif/core';
 
@@ -57,8 +58,7 @@ With --repo and either --before or --until, it rewinds the cluster, ignoring the
 write. A cluster that serves is rewound only if --replace names every host.
 
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are
-kept in a case directory on this machine. With --host, a full copy of the data is kept there too, unless you add
---data-on-hosts.
+kept in a case directory on this machine. No stored value stays there, unless you add --no-data-on-hosts.
 
 After an interruption, or when a missing host is back, run the same command again. Another operator can do
 so from any directory, because the journal is also kept on the hosts. recover undo puts the old cluster back.
@@ -68,13 +68,13 @@ and 9 if there is no data to recover from.`;
   static override examples = [
     '--host etcd-1,etcd-2,etcd-3',
     '--statefulset vault/vault',
-    '--host etcd-1,etcd-2,etcd-3 --data-on-hosts --execute',
+    '--host etcd-1,etcd-2,etcd-3 --execute',
     '--container etcd-1,etcd-2,etcd-3',
     '--profile prod --snapshot backup.db --execute --confirm 8c6d8b45 # Run from a script, without prompts',
     '--profile prod --repo s3://backups/etcd --identity key.txt',
     '--profile prod --repo s3://backups/etcd --before 2026-03-14T09:30Z # Rewind to a point in time',
   ];
-  static override commonFlags = ['host', 'statefulset', 'execute', 'confirm', 'data-on-hosts', 'snapshot', 'repo'];
+  static override commonFlags = ['host', 'statefulset', 'execute', 'confirm', 'snapshot', 'repo'];
   static override controlsServices = true;
   static override flags = {
     ...hostFlags,
@@ -91,7 +91,10 @@ and 9 if there is no data to recover from.`;
     binary: choices.text('<file>', 'Server program for rehearsal and replay (default: $ETCD_BINARY etc., then PATH)'),
     'machine-module': rehearsalFlags['machine-module'],
     'skip-rehearsal': choices.toggle('Do not try the recovery on a copy first'),
-    'data-on-hosts': choices.toggle('Back up the old data on its host instead of copying all of it here (recommended)'),
+    'data-on-hosts': choices.toggle('Keep the old data only on its host (default)'),
+    'no-data-on-hosts': choices.toggle('Also keep a full copy of the old data, with its secrets, in the case', {
+      exclusive: ['data-on-hosts'],
+    }),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,
     ...pointFlags,
@@ -110,6 +113,7 @@ and 9 if there is no data to recover from.`;
       throw new UsageError(`--machine-module ${module}: no such file`, 'Name a JavaScript module on this machine');
     this.checkOverrides(OVERRIDES['recover run']);
     checkBackupFlags(flags);
+    watchForKill();
     const named = await openHosts({ ...flags, lab: undefined });
     if (named !== null) return this.runOn(named, flags, false);
     if (this.globals.json || !CAN_ASK)
@@ -124,7 +128,7 @@ and 9 if there is no data to recover from.`;
   private async guide(flags: RunFlags): Promise<Answer<RunReport>> {
     const opened = (await openHosts({ ...flags, lab: undefined })) as OpenedHosts;
     try {
-      const answer = await this.runOn(opened, { ...flags, execute: true, 'data-on-hosts': true }, true);
+      const answer = await this.runOn(opened, { ...flags, execute: true }, true);
       if (!this.globals.yes && answer.data.state !== 'preview') await offerProfile(flags, answer.data.product);
       return answer;
     } catch (error) {
@@ -188,7 +192,7 @@ and 9 if there is no data to recover from.`;
       resetsPassword: flags['reset-password'],
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
-      dataOnHosts: flags['data-on-hosts'] === true || flags.execute !== true || !copiesData(opened),
+      dataOnHosts: flags['no-data-on-hosts'] !== true || flags.execute !== true,
       isPreview: flags.execute !== true,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
@@ -228,14 +232,11 @@ and 9 if there is no data to recover from.`;
           severe: severe ?? (isGuided ? 'it starts servers' : null),
           preview: (style) => [...screen(style), '', `  ${nameConfirmation(preview)}: ${preview.confirm}`],
         });
-    const recommended = (flags.statefulset ?? flags.container) === undefined ? { 'data-on-hosts': true } : {};
     const removal = removeExtraMember(preview, flags);
     if (consent === 'preview')
       return {
         data: preview,
-        next: hasWork
-          ? [withFlags(shown, { ...recommended, ...executeFlags(preview.confirm, severe !== null) })]
-          : removal,
+        next: hasWork ? [withFlags(shown, executeFlags(preview.confirm, severe !== null))] : removal,
         screen,
       };
 
@@ -362,10 +363,6 @@ function withPresentVoters(
 /** A continued run is confirmed with the id that the cluster had at its beginning, or with the one that it has now. */
 function confirmingWord({ preview, presentId }: PreparedRun, given: string | undefined): string {
   return given !== undefined && presentId?.startsWith(given) === true ? presentId : preview.confirm;
-}
-
-function copiesData({ hosts }: OpenedHosts): boolean {
-  return hosts.every(({ abilities }) => abilities.copiesDataByDefault);
 }
 
 /** Starting servers needs no confirmation. */

@@ -158,7 +158,7 @@ const onePlan = z.strictObject({
    */
   scope: z.array(name).min(1).max(100).exactOptional(),
   /**
-   * The files that `recover run --data-on-hosts` has read only in part. Their `sha256` is not that of their content, so
+   * The files that `recover run` has read only in part. Their `sha256` is not that of their content, so
    * no other command can compare the data with the plan. Absent if all files were read.
    */
   partlyRead: z.array(name).min(1).max(MAX_PLAN_FILES).exactOptional(),

@@ -12,7 +12,7 @@ export const READING = {
       remedy: 'Use the version that the plan names, or make a new plan.',
     },
     'plan-partial': {
-      cause: '`recover run --data-on-hosts` made the plan from parts of the data, so no other command can apply it.',
+      cause: '`recover run` made the plan from parts of the data, so no other command can apply it.',
       remedy: 'Continue with `recover run`, or make a new plan from all of the data with `recover plan`.',
     },
     'plan-lint': {

@@ -14,8 +14,6 @@ export interface Abilities {
   readonly changesSettings: boolean;
   /** Whether the data can always be listed while the server runs. A volume may be readable only after the stop. */
   readonly listsRunningData: boolean;
-  /** Whether a recovery copies the old data to the operator's machine, unless it is told not to. */
-  readonly copiesDataByDefault: boolean;
   /** Whether `Host.reach` uses the network of the server, also while that is stopped. */
   readonly sharesServerNetwork: boolean;
   /** Whether the address of a member can be given to `--host`. */
@@ -34,7 +32,6 @@ export const MACHINE_ABILITIES: Abilities = {
   isolatesServers: true,
   changesSettings: true,
   listsRunningData: true,
-  copiesDataByDefault: true,
   sharesServerNetwork: true,
   isNamedByAddress: true,
   startsWhenMade: false,
@@ -49,7 +46,6 @@ export const CONTAINER_ABILITIES: Abilities = {
   isolatesServers: false,
   changesSettings: false,
   listsRunningData: false,
-  copiesDataByDefault: false,
   sharesServerNetwork: false,
   isNamedByAddress: false,
   startsWhenMade: true,

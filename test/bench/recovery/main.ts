@@ -1,6 +1,6 @@
 // `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
 // Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--round-trip-ms 80] [--rounds 3] [--steps]
-//   [--kubernetes] [--only doctor,survey,script,on-hosts,run,unrehearsed]
+//   [--kubernetes] [--only doctor,survey,script,on-hosts,full-copy,unrehearsed]
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -16,7 +16,7 @@ import { installTool } from '../../hosts/bed/system.ts';
 const LOST = [1, 2];
 const SURVIVOR = 3;
 const CLIENT = 4;
-const PARTS = ['doctor', 'survey', 'script', 'on-hosts', 'run', 'unrehearsed'];
+const PARTS = ['doctor', 'survey', 'script', 'on-hosts', 'full-copy', 'unrehearsed'];
 
 const { values: options } = parseArgs({
   options: {
@@ -63,15 +63,15 @@ const WAYS: Record<string, (bed: Bed, clusterId: string) => Running> = {
     const script = path.join(import.meta.dirname, 'by-hand.sh');
     return bed.spawnOnLaptop(['sh', script, bed.name(SURVIVOR), bed.endpoint(SURVIVOR), ...members]);
   },
-  'with --data-on-hosts': (bed, clusterId) => recoverRun(bed, clusterId, '--data-on-hosts'),
   'recover run': (bed, clusterId) => recoverRun(bed, clusterId),
+  'with --no-data-on-hosts': (bed, clusterId) => recoverRun(bed, clusterId, '--no-data-on-hosts'),
   'with --skip-rehearsal': (bed, clusterId) => recoverRun(bed, clusterId, '--skip-rehearsal'),
 };
 
 const PART_OF: Record<string, string> = {
   script: 'script',
-  'with --data-on-hosts': 'on-hosts',
-  'recover run': 'run',
+  'recover run': 'on-hosts',
+  'with --no-data-on-hosts': 'full-copy',
   'with --skip-rehearsal': 'unrehearsed',
 };
 

@@ -6,6 +6,7 @@ import { UnreachableError, UsageError } from '../../errors.ts';
 import { run } from '../../system/process.ts';
 import { listFiles } from '../../system/tree.ts';
 import { waitUntil } from '../../system/wait.ts';
+import { removeIfKilled } from '../../system/remove-at-end.ts';
 
 const OUTPUT_TAIL_BYTES = 16 * 1024;
 const STOP_MS = 10_000;
@@ -208,6 +209,7 @@ export async function withScratch<T>(
     const problem = `cannot create a directory in ${parent} (${(cause as NodeJS.ErrnoException).code})`;
     throw new UsageError(problem, 'Name a directory that exists and can be written with --scratch', { cause });
   }
+  removeIfKilled(directory);
   const remove = (): void => removeScratch(directory);
   const onExit = (): void => {
     // A server that still ran would create its files again.

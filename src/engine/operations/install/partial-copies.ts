@@ -8,11 +8,13 @@ import { commandText } from '../../model/command.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
 import { orElse } from '../../system/or-else.ts';
+import { removeAtEnd, removeNow } from '../../system/remove-at-end.ts';
 
 /** No command looks for data in a directory with such a name. The pid of its owner follows. */
 const PARTIAL_PREFIX = `${WORK_DIRECTORY}-partial-`;
 
 const copies = new Map<string, PartialCopy>();
+let isWatchingSignals = false;
 
 function keyOf({ host, dataDir }: HostData, caseDir: string, part: DiskRequest['part']): string {
   return JSON.stringify([path.resolve(caseDir), host.name, dataDir, part]);
@@ -27,12 +29,18 @@ export function findPartialCopy(data: HostData, caseDir: string): PartialCopy | 
 export function partialCopyOf(data: HostData, caseDir: string, part: DiskRequest['part'] = 'member'): PartialCopy {
   const known = copies.get(keyOf(data, caseDir, part));
   if (known !== undefined) return known;
-  for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
-  if (!process.listeners('exit').includes(removeCopies)) removeAtTheEnd();
-  const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
-  const copy = new PartialCopy(path.join(root, data.host.name.replaceAll(/[^A-Za-z0-9_-]/g, '-')));
+  const copy = new PartialCopy(path.join(newPlaceForCopy(caseDir), data.host.name.replaceAll(/[^A-Za-z0-9_-]/g, '-')));
   copies.set(keyOf(data, caseDir, part), copy);
   return copy;
+}
+
+/** Makes a private directory in the case, which is removed when this process ends. */
+export function newPlaceForCopy(caseDir: string): string {
+  for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
+  if (!isWatchingSignals) removeAtSignals();
+  const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
+  removeAtEnd(root);
+  return root;
 }
 
 /** @throws {RefusedError} `plan-partial`, if the plan was made from a partial copy, which ended with its process. */
@@ -46,22 +54,18 @@ export function refusePartialPlan(plan: RecoveryPlan): void {
   );
 }
 
-function removeAtTheEnd(): void {
-  process.on('exit', removeCopies);
+function removeAtSignals(): void {
+  isWatchingSignals = true;
   for (const signal of ['SIGTERM', 'SIGHUP'] as const)
     process.once(signal, () => {
       // Another listener decides when the process ends. Without one, it dies of the signal as if it had not been caught.
       if (process.listenerCount(signal) > 0) return;
-      removeCopies();
+      removeNow();
       process.kill(process.pid, signal);
     });
 }
 
-function removeCopies(): void {
-  for (const { directory } of copies.values()) fs.rmSync(path.dirname(directory), { recursive: true, force: true });
-}
-
-/** The partial copies in a case whose processes were killed. */
+/** The partial copies in a case that were left behind, as by a power failure. */
 export function findAbandoned(caseDir: string): string[] {
   return orElse(() => fs.readdirSync(caseDir), [])
     .filter((name) => name.startsWith(PARTIAL_PREFIX) && !isAlive(parseInt(name.slice(PARTIAL_PREFIX.length), 10)))

@@ -6,6 +6,7 @@ import { type ArchiveEntry, DISCARD, type EntrySink } from '../../formats/archiv
 import { refuseBomb } from '../../formats/archives/gzip.ts';
 import type { MakeRoom, UnpackDirectory } from '../../formats/archives/unpack.ts';
 import type { FileSource } from '../../system/file-source.ts';
+import { removeIfKilled } from '../../system/remove-at-end.ts';
 
 const MAX_ENTRIES = 20_000;
 /** The limit on the bytes that an archive stores, which does not count the holes of sparse files. */
@@ -180,6 +181,7 @@ export function scratchDirectory(parent = chosenParent ?? os.tmpdir()): string {
   const directory = fs.mkdtempSync(path.resolve(parent, 'raft-inspector-'));
   fs.chmodSync(directory, 0o700);
   scratch.add(directory);
+  removeIfKilled(directory);
   watch();
   return directory;
 }

@@ -276,8 +276,7 @@ export class DrillHosts implements MemberControl {
     expected: readonly Situation[],
     onEvent?: RunOptions['onEvent'],
   ): Promise<RunReport> {
-    const dataOnHosts = this.servers.some(({ host }) => !host.abilities.copiesDataByDefault);
-    const prepared = await prepareRun({ ...this.options, dataOnHosts, caseDir, onEvent, within: this.change });
+    const prepared = await prepareRun({ ...this.options, dataOnHosts: true, caseDir, onEvent, within: this.change });
     try {
       if (prepared.conflict !== null) throw prepared.conflict;
       const { situation, summary } = prepared.preview;
