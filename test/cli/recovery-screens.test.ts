@@ -216,7 +216,7 @@ describe('screens of a recovery where a terminal is narrow', () => {
       `  ${lines[1]?.trim()}`,
       '  voters      n1 n2 n3 -> n1             last        2/555 -> 2/557',
       '  commit      554 -> 557                 in doubt    555 -> kept',
-      '  revision    513, kept; restart watchers, or add --bump-revision',
+      '  revision    513, kept; restart watchers',
     ]);
     assert.match(lines[1] ?? '', /^ {2}LOSS UNKNOWN, planned \d\d:\d\d \S+ by root on cp-1$/);
     const backup = lines.findIndex((line) => line.startsWith('  1 backup    1 file, '));

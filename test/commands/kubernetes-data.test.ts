@@ -8,8 +8,8 @@ import { skipWithout } from '../helpers/skip-without.ts';
 import { isolationMissing } from '../helpers/without-network.ts';
 
 const RESTART = /restart kube-apiserver, kube-controller-manager and kube-scheduler/;
-/** The db of a made member is at revision 2. */
-const BUMPED = 1_000_000_002;
+/** The clock has passed this floor. */
+const FLOOR = Date.now() * 100;
 
 describe('the recovery of Kubernetes data, on made directories', () => {
   const made: string[] = [];
@@ -36,17 +36,24 @@ describe('the recovery of Kubernetes data, on made directories', () => {
 
   it('raises the revision by default, whether the entries in doubt are kept or dropped', () => {
     const kept = plan(make('/registry/pods/'));
-    assert.deepEqual(
-      [kept.bumped, kept.outcome.revision, kept.kubernetes],
-      [BUMPED, BUMPED + 2, { revision: 'bumped' }],
-    );
+    assert.ok(kept.bumped! >= FLOOR);
+    assert.deepEqual([kept.outcome.revision, kept.kubernetes], [kept.bumped! + 2, { revision: 'bumped' }]);
     const dropped = plan(make('/kubernetes.io/pods/'), '--in-doubt', 'drop');
-    assert.deepEqual([dropped.bumped, dropped.outcome.revision, dropped.overrides], [BUMPED, BUMPED + 1, []]);
+    assert.ok(dropped.bumped! > kept.bumped!);
+    assert.deepEqual([dropped.outcome.revision, dropped.overrides], [dropped.bumped! + 1, []]);
   });
 
-  it('leaves other data alone', () => {
+  it('raises the revision of other data too, unless that is turned off', () => {
     const { bumped, kubernetes, target } = plan(make('/registryx/'));
-    assert.deepEqual([bumped, kubernetes, target], [null, undefined, 'etcd-append']);
+    assert.deepEqual([bumped! >= FLOOR, kubernetes, target], [true, undefined, 'etcd-rebuild']);
+    const kept = plan(make('/registryx/'), '--bump-revision', '0');
+    assert.deepEqual([kept.bumped, kept.target], [null, 'etcd-append']);
+  });
+
+  it('stays above an earlier plan of the case that is ahead of the clock', () => {
+    const directory = make('/app/');
+    const first = plan(directory, '--bump-revision', String(2 * FLOOR));
+    assert.equal(plan(directory).bumped, first.bumped! + 1_000_000_000);
   });
 
   it('warns when the operator turns the bump off', () => {
@@ -56,8 +63,8 @@ describe('the recovery of Kubernetes data, on made directories', () => {
   });
 
   it('counts from the highest revision that a client has seen', () => {
-    const { bumped } = plan(make('/registry/'), '--seen-revision', '3000000000', '--override', 'certain-loss');
-    assert.equal(bumped, 4_000_000_000);
+    const { bumped } = plan(make('/registry/'), '--seen-revision', '3000000000000000', '--override', 'certain-loss');
+    assert.equal(bumped, 3_000_001_000_000_000);
   });
 
   it('keeps the revision when the evidence of another member proves that nothing is lost, unless entries are dropped', () => {
@@ -69,7 +76,7 @@ describe('the recovery of Kubernetes data, on made directories', () => {
     assert.equal(runCli(['recover', 'collect', `n2=${other}`, '-o', evidence]).code, 0);
     const proven = plan(source, evidence, '--override', 'quorum-present');
     assert.deepEqual([proven.bumped, proven.kubernetes], [null, { revision: 'unchanged' }]);
-    assert.equal(plan(source, evidence, '--override', 'quorum-present', '--in-doubt', 'drop').bumped, BUMPED);
+    assert.ok(plan(source, evidence, '--override', 'quorum-present', '--in-doubt', 'drop').bumped! >= FLOOR);
   });
 
   it('names the restart of the control plane in bootstrap, the runbook and the report', function () {
@@ -80,7 +87,7 @@ describe('the recovery of Kubernetes data, on made directories', () => {
       return (stdout + stderr).replaceAll(/\s+/g, ' ');
     };
     const applied = screenOf('recover', 'bootstrap', directory, '--execute', '--confirm', 'c1a5');
-    assert.match(applied, /bumped to 1000000002.* APPLIED .*Keep the server from starting.*restart kube-apiserver/);
+    assert.match(applied, /bumped to \d{15}.* APPLIED .*Keep the server from starting.*restart kube-apiserver/);
     assert.match(screenOf('runbook', 'render', 'case-c1a5/plan.json'), /Restart the Kubernetes control plane/);
     assert.match(screenOf('recover', 'report', '--format', 'md'), RESTART);
   });

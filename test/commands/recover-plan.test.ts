@@ -40,7 +40,7 @@ describe('recover plan', function () {
       [
         '  voters      n1 n2 n3 -> n1             last        2/555 -> 2/557',
         '  commit      554 -> 557                 in doubt    555 -> kept',
-        '  revision    513, kept; restart watchers, or add --bump-revision',
+        '  revision    513, kept; restart watchers',
         '  2 build     in /w/n1.ri/new; 3 files equal, 1 changed:',
         '              ~ member/wal/0000000000000000-0000000000000000.wal, from byte 183000',
         '                + entry 2/556  remove n3 2eb8f3e52eaeab7a',

@@ -12,7 +12,7 @@ import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const FAST = ['--heartbeat-interval', '10', '--election-timeout', '100'];
 const BUMP = 1_000_000;
-const NO_BUMP = { isBumpOff: true, mayLoseWrites: true, highestSeen: 0 };
+const NO_BUMP = { isBumpOff: true, mayLoseWrites: true, known: [] };
 const KEYS = ['a', 'b', 'c', 'd', 'e'].map((name) => base64(`/registry/configmaps/default/${name}`));
 
 interface Stored {

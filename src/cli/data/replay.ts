@@ -6,6 +6,7 @@ import { decoderFor } from '../../engine/cluster/disks/decoders.ts';
 import type { RestoreReport } from '../../engine/operations/restore/restore.ts';
 import { describeRange, planReplay, type Replay } from '../../engine/operations/replay/plan.ts';
 import { openSnapshotSource, openSources } from '../../engine/operations/replay/sources.ts';
+import { listStoredRevisions } from '../../engine/workflows/repository/history/revisions.ts';
 import type { Values } from '../flags/common.ts';
 import type { Redaction } from '../frame/escape.ts';
 import { decodedFields, describeEntry } from '../render/log.ts';
@@ -31,7 +32,7 @@ export async function planFromFlags(
   file: string | undefined,
   flags: ReplayFlagValues,
   { progress, overrides }: { progress: Progress; overrides: readonly string[] },
-): Promise<Replay | undefined> {
+): Promise<(Replay & { readonly knownRevisions: readonly number[] }) | undefined> {
   const options = {
     ...replayOptions(flags),
     ...readOptions(flags, progress),
@@ -57,7 +58,11 @@ export async function planFromFlags(
       ? { snapshot: await openSnapshotSource(file ?? '', options), findings: [] }
       : await (await import('./repository.ts')).fetchFrom(flags.repo, { ...options, hasOtherLogs: members.length > 0 });
   const replay = await planReplay({ ...backup, members }, options);
-  return { ...replay, findings: [...findings, ...backup.findings, ...replay.findings] };
+  const knownRevisions = [
+    ...members.flatMap(({ reading: { report } }) => [report.state?.revision ?? 0, report.revisionAtEnd ?? 0]),
+    ...('origin' in backup ? listStoredRevisions(backup.origin.catalog) : []),
+  ];
+  return { ...replay, knownRevisions, findings: [...findings, ...backup.findings, ...replay.findings] };
 }
 
 export type EdgeRow = Awaited<ReturnType<typeof readEdgeRows>>[number];

@@ -12,9 +12,9 @@ import { factFlags, type FactFlagValues } from './survey-pick.ts';
 const helpGroup = 'PLAN';
 const { choice, count, text, texts } = flagsIn(helpGroup);
 
-/** The help of `--bump-revision`, here and in `snapshot restore`. */
+/** The help of `--bump-revision`, here and in `recover run`. */
 export const BUMP_SUMMARY =
-  'etcd: raise the revision by this much, so that watch clients resynchronize (default: 1000000000 for Kubernetes data that may lose writes; 0: never)';
+  'etcd: raise the revision by this much, so that watch clients resynchronize (default: above every earlier one, if writes may be lost; 0: never)';
 
 /** The help of `--salvage`, here and in `recover run`. */
 export const SALVAGE_SUMMARY =

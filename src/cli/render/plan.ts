@@ -119,10 +119,12 @@ function facts(plan: RecoveryPlan): string[] {
 function revisionWords(plan: RecoveryPlan): string | null {
   const bumped = bumpedRevision(plan);
   if (bumped !== null) return `bumped to ${bumped}, so that watchers start over`;
-  const { kubernetes, outcome, store } = plan;
+  const { kubernetes, outcome, store, why } = plan;
   if (!storeNamed(store).traits.hasRevisions && outcome.revision === null) return null;
-  const advice =
-    kubernetes?.revision === 'unchanged' ? ': no write is lost' : '; restart watchers, or add --bump-revision';
+  const isLossless = kubernetes
+    ? kubernetes.revision === 'unchanged'
+    : why.loss.proof === 'proven' && why.loss.verdict === 'none';
+  const advice = isLossless ? ': no write is lost' : '; restart watchers';
   return `${outcome.revision === null ? '' : `${outcome.revision}, `}kept${advice}`;
 }
 

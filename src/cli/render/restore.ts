@@ -26,7 +26,7 @@ export function* restoreLines(report: RestoreReport, style: Style, replayed: Ite
       'revision',
       report.bumpedRevision === undefined
         ? null
-        : `bumped ${isPreview && report.replay ? 'after the replay' : `to ${report.bumpedRevision}`}, so that watchers start over`,
+        : `bumped ${isPreview && report.replay ? 'after the replay' : `to ${isPreview ? 'at least ' : ''}${report.bumpedRevision}`}, so that watchers start over`,
     ],
     ['needs', (snapshot.needs ?? []).map(({ detail }) => detail)],
     ['member', memberWords(report)],

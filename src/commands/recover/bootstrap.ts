@@ -25,7 +25,7 @@ import { planText } from '../../engine/operations/install/plan/plan-file.ts';
 import { prepareApplyAsGiven } from '../../cli/recover/prepare-apply.ts';
 import { refuse } from '../../engine/operations/install/run-steps.ts';
 import { caseDirectory, refuseInsideData, writeNewFile } from '../../engine/operations/install/case/case-directory.ts';
-import { newPlanFile } from '../../engine/operations/install/case/case-files.ts';
+import { listPlannedRevisions, newPlanFile } from '../../engine/operations/install/case/case-files.ts';
 import { keepLossTimes } from '../../engine/operations/install/case/case-results.ts';
 import { keepEvidence } from '../../engine/operations/install/case/keep-evidence.ts';
 import { makePlan } from '../../engine/workflows/recover/plan/make-plan.ts';
@@ -87,7 +87,14 @@ data.`;
     const directory = (await onHost?.adoptSource(only, { ...flags, caseDir })) ?? only.directory;
     const decided = { ...(await readPlanChoices(flags)), overrides: [...lifted], tool: this.config.version };
     const randomHex = await repeatableHex(directory, decided);
-    const made = await makePlan({ ...decided, ...planBasis(surveyed), randomHex, progress: this.progress });
+    const knownRevisions = await listPlannedRevisions(caseDir);
+    const made = await makePlan({
+      ...decided,
+      ...planBasis(surveyed),
+      knownRevisions,
+      randomHex,
+      progress: this.progress,
+    });
     // A run that was cut off before it changed the data has written and begun this same plan.
     const begun = await planInCase(caseDir, made.planId);
     const plan = begun?.plan ?? made;

@@ -28,7 +28,7 @@ import {
   refuseInsideData,
   writeNewFile,
 } from '../../engine/operations/install/case/case-directory.ts';
-import { newPlanFile } from '../../engine/operations/install/case/case-files.ts';
+import { listPlannedRevisions, newPlanFile } from '../../engine/operations/install/case/case-files.ts';
 import { keepLossTimes } from '../../engine/operations/install/case/case-results.ts';
 import { keepEvidence } from '../../engine/operations/install/case/keep-evidence.ts';
 import { plansPerMember } from '../../engine/operations/install/plan/copies.ts';
@@ -49,7 +49,7 @@ files. Do not edit the plan, because recover apply rejects a modified file. Crea
 Entries that may or may not have been committed ("in doubt") are kept unless you add --in-doubt drop. Entries that are
 known to be committed are never dropped.
 
-For Kubernetes data, the revision is raised if any write may have been lost. Use --bump-revision 0 to turn that off.
+etcd's revision is raised if any write may have been lost. Use --bump-revision 0 to turn that off.
 
 If no member has a usable database, the plan repairs the best one where that is exact. --salvage also allows a result
 that may lack records, and the plan then lists them. A snapshot file among the places helps to complete it.
@@ -105,6 +105,7 @@ source is not the best member) and quorum-present (a majority is intact), each w
     const plan = await makePlan({
       ...(await readPlanChoices(flags)),
       ...planBasis(surveyed),
+      knownRevisions: await listPlannedRevisions(caseDir),
       salvaged: surveyed.salvaged,
       acceptsLoss: flags.salvage === true,
       showKey: this.globals.redact === 'all' ? hashKey : undefined,

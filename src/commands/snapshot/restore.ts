@@ -4,7 +4,6 @@ import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { refuseCredentials } from '../../cli/cluster/client-environment.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
-import { BUMP_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { restoreLines } from '../../cli/render/restore.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { withLocalCopies } from '../../engine/sites/paths/remote-files.ts';
@@ -73,7 +72,10 @@ hosts.`;
     name: textFlag('<name>', 'etcd: name of the member (default: "default")'),
     id: textFlag('<id>', 'Id of the restored member: a UUID for Consul and Nomad, the node_id for Vault'),
     address: textsFlag('<address>', 'Peer address of the member: host:port, or a peer URL for etcd'),
-    'bump-revision': countFlag(0, BUMP_SUMMARY),
+    'bump-revision': countFlag(
+      0,
+      'etcd: raise the revision by this much, so that watch clients resynchronize (default: above every earlier one, for Kubernetes data; 0: never)',
+    ),
     ...recordedAgeFlags,
     replay: replayFlag,
     ...targetFlags,
@@ -105,6 +107,7 @@ hosts.`;
       id: flags.id,
       addresses,
       bumpRevision: flags['bump-revision'] ?? null,
+      revisions: { replacesCluster: false, known: replay?.knownRevisions ?? [] },
       overrides: [...overrides],
       requiresRecordedAge: flags['require-recorded-age'],
       now: new Date(),

@@ -33,16 +33,14 @@ export interface Decision {
   readonly newClusterId: 'auto' | 'keep' | 'new';
   /** The amount to add to the store's revision, so that watchers see a compaction; null if it was not requested. */
   readonly bumpRevision: number | null;
-  /**
-   * The facts that decide the default bump of Kubernetes data. If absent, writes may be lost and the default applies.
-   */
+  /** The facts that decide the default bump. If absent, writes may be lost and the default applies. */
   readonly revisions?: {
     /** The operator gave `--bump-revision 0`. */
     readonly isBumpOff: boolean;
     /** False only if it is proven that the entries up to `keepTo` hold every committed write. */
     readonly mayLoseWrites: boolean;
-    /** The highest revision on any surveyed disk, or seen by a client. */
-    readonly highestSeen: number;
+    /** The revisions that disks, servers, records and clients have shown. */
+    readonly known: readonly number[];
   };
   /** The address of the recovered member, if it changes. */
   readonly selfAddress: string | null;

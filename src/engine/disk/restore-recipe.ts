@@ -29,8 +29,14 @@ export interface RestoreRequest {
   readonly isIdConfigured?: boolean;
   /** etcd: its peer URLs; else `host:port`. */
   readonly addresses: readonly string[];
-  /** etcd: 0 never raises the revision; null raises it for Kubernetes data. */
+  /** etcd: 0 never raises the revision; null raises it for Kubernetes data, and where a cluster is replaced. */
   readonly bumpRevision: number | null;
+  readonly revisions?: {
+    /** Whether the clients of the old cluster will use the result. */
+    readonly replacesCluster: boolean;
+    /** The revisions that a raised one has to exceed. */
+    readonly known: readonly number[];
+  };
   /** etcd: gives this user this password. */
   readonly newLogin?: { readonly name: string; readonly password: string } | undefined;
   /** The server that will run on the result, if it was found on a host. */

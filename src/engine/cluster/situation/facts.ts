@@ -22,8 +22,10 @@ import type { Decision } from './decision.ts';
 export interface Rebuild {
   readonly host: string;
   readonly changeId: string;
-  /** The name of the plan, or of the restored directory, in the case. */
-  readonly from: { readonly plan: string } | { readonly restored: string; readonly revision: number | null };
+  /** The name of the plan, or of the restored directory, in the case, and the revision at which it continues. */
+  readonly from:
+    | { readonly plan: string; readonly revision?: number | null }
+    | { readonly restored: string; readonly revision: number | null };
   /** The id that the member has in the new data, if it is known. */
   readonly memberId: string | null;
   /** The members of the old cluster, and the last of its entries that is kept. */

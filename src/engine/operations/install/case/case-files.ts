@@ -2,8 +2,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError, UsageError } from '../../../errors.ts';
 import { commandText, placeholder } from '../../../model/command.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
+import { bumpedRevision, type RecoveryPlan } from '../../../model/plan.ts';
 import { isDirectory, isFile, listDirectory, readHead } from '../../../system/file-source.ts';
+import { orElse } from '../../../system/or-else.ts';
 import { readPermitted } from '../../../system/permission.ts';
 import { readTextFile } from '../../../system/text-file.ts';
 import { directoryHolding } from '../work-area.ts';
@@ -161,4 +162,10 @@ export async function planIn(file: string): Promise<RecoveryPlan | null> {
     if (error instanceof InspectorError) return null;
     throw error;
   }
+}
+
+/** The revisions to which the plans of a case raise the store. Any of them may have been applied. */
+export async function listPlannedRevisions(caseDir: string): Promise<number[]> {
+  const plans = await Promise.all(orElse(() => planFiles(caseDir), []).map(planIn));
+  return plans.flatMap((plan) => (plan && bumpedRevision(plan)) ?? []);
 }

@@ -20,7 +20,7 @@ import { RECORD } from '../disk/wal-frame.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 import { encodeConfChangeEntry, encodeHardState, memberJson, promoteJson } from '../write/raft-messages.ts';
 import { appendToSegment, WalEncoder, type WalEnd } from '../write/wal.ts';
-import { buildDb, bumpEdits, kubernetesFacts } from './bump.ts';
+import { buildDb, bumpEdits, judgeRevision, kubernetesFacts } from './bump.ts';
 import { checkEtcd } from './check.ts';
 import { requireLayout } from './data-directory.ts';
 import { type EtcdMembership, membershipAt, memberWords, minorAt } from './membership.ts';
@@ -73,10 +73,9 @@ async function draftAppend(source: SourceDirectory, decision: Decision): Promise
   if (decision.bumpRevision !== null) return draftRebuild(source, parts, decision, REVISION_IS_RAISED);
   if (!isObstacle(plan)) {
     const kept = { db: parts.backend.name, applied: parts.backend.db?.consistentIndex ?? 0, keepTo: plan.keepTo };
-    const kubernetes = kubernetesFacts(source, kept, decision);
-    return kubernetes?.revision === 'bumped'
+    return judgeRevision(kept, decision) === 'bumped'
       ? draftRebuild(source, parts, decision, REVISION_IS_RAISED)
-      : draftFromAppendPlan(source, parts, plan, decision, kubernetes);
+      : draftFromAppendPlan(source, parts, plan, decision, kubernetesFacts(source, kept, decision));
   }
   // Every other obstacle has led to a rebuild above.
   throw new RefusedError(

@@ -4,6 +4,7 @@ import { CorruptDataError, RefusedError } from '../../../errors.ts';
 import { readBolt } from '../../../formats/bbolt/file.ts';
 import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
 import type { KubernetesFacts } from '../../../model/kubernetes.ts';
+import { chooseRevision } from '../../../model/revision.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
 import { holdsKubernetesKeys, writesKubernetesKeys } from '../disk/kubernetes.ts';
@@ -11,26 +12,24 @@ import { RevisionShift } from '../write/revision-shift.ts';
 import type { BumpParameters } from './parameters.ts';
 import type { RebuildBase } from './rebuild-base.ts';
 
-/** The amount that etcd's disaster recovery guide uses. It is far more than the writes that a cluster loses. */
-export const DEFAULT_BUMP = 1_000_000_000;
-
-/** etcd's revisions are signed 64-bit numbers. The limit here is lower, so that JavaScript numbers stay exact. */
-const MAX_REVISION = Number.MAX_SAFE_INTEGER;
-
 /** The part of a member that a recovery keeps: a db, and the entries after it up to `keepTo`. */
 type KeptData = Pick<RebuildBase, 'db' | 'applied' | 'isKubernetes'> & { readonly keepTo: number };
 
-/** What happens to the revision if the member holds Kubernetes data; undefined for other data. */
+/** What happens to the revision. It is raised unless it is proven that the kept data holds every write. */
+export function judgeRevision({ keepTo }: Pick<KeptData, 'keepTo'>, decision: Decision): KubernetesFacts['revision'] {
+  if (decision.bumpRevision !== null) return 'bumped';
+  const { mayLoseWrites = true, isBumpOff = false } = decision.revisions ?? {};
+  if (!mayLoseWrites && keepTo >= decision.keepTo) return 'unchanged';
+  return isBumpOff ? 'may-go-back' : 'bumped';
+}
+
+/** Undefined unless the member holds Kubernetes data. */
 export function kubernetesFacts(
   source: SourceDirectory,
   kept: KeptData,
   decision: Decision,
 ): KubernetesFacts | undefined {
-  if (!isKubernetes(source, kept)) return undefined;
-  if (decision.bumpRevision !== null) return { revision: 'bumped' };
-  const { mayLoseWrites = true, isBumpOff = false } = decision.revisions ?? {};
-  if (!mayLoseWrites && kept.keepTo >= decision.keepTo) return { revision: 'unchanged' };
-  return { revision: isBumpOff ? 'may-go-back' : 'bumped' };
+  return isKubernetes(source, kept) ? { revision: judgeRevision(kept, decision) } : undefined;
 }
 
 function isKubernetes({ dataDir, reading }: SourceDirectory, kept: KeptData): boolean {
@@ -42,40 +41,32 @@ function isKubernetes({ dataDir, reading }: SourceDirectory, kept: KeptData): bo
 }
 
 /**
- * Plans the higher revision that makes watchers and caches start over if they saw writes that are lost. The default is
- * added to the highest revision known anywhere. Returns null if the revision stays.
+ * Plans the higher revision that makes watchers and caches start over if they saw writes that are lost. Returns null if
+ * the revision stays.
  * @param db Where the db of the result is stored.
  * @throws {RefusedError} `bump-without-revision`, `bump-out-of-range`.
  */
 export function planBump(
   db: string,
-  { content, applied }: RebuildBase,
+  { content, applied, keepTo }: RebuildBase & Pick<KeptData, 'keepTo'>,
   decision: Decision,
-  kubernetes: KubernetesFacts | undefined,
 ): BumpParameters | null {
-  if (decision.bumpRevision === null && kubernetes?.revision !== 'bumped') return null;
+  if (judgeRevision({ keepTo }, decision) !== 'bumped') return null;
   // An empty store is at revision 1.
-  const from = content === null ? 1 : content.revision;
-  const ahead = Math.max(0, (decision.revisions?.highestSeen ?? 0) - (from ?? 0));
-  const revision = raisedRevision(from, decision.bumpRevision ?? ahead + DEFAULT_BUMP);
-  return { db, revision, before: { revision: from ?? 1, compacted: content?.compactRevision ?? -1, applied } };
+  const own = content === null ? 1 : requireRevision(content.revision);
+  const known = decision.revisions?.known ?? [];
+  const revision = chooseRevision({ own, known, nowMs: decision.now.getTime(), by: decision.bumpRevision });
+  return { db, revision, before: { revision: own, compacted: content?.compactRevision ?? -1, applied } };
 }
 
-/** @throws {RefusedError} `bump-without-revision`, `bump-out-of-range`. */
-export function raisedRevision(revision: number | null, by: number): number {
-  if (revision === null)
-    throw new RefusedError(
-      'bump-without-revision',
-      'the revision of the db is unknown',
-      'Add --bump-revision 0, and restart every client afterwards',
-    );
-  if (by < 1 || revision + by > MAX_REVISION)
-    throw new RefusedError(
-      'bump-out-of-range',
-      `the revision cannot be raised by ${by}`,
-      `Give --bump-revision a number such as ${DEFAULT_BUMP}`,
-    );
-  return revision + by;
+/** @throws {RefusedError} `bump-without-revision`. */
+export function requireRevision(revision: number | null): number {
+  if (revision !== null) return revision;
+  throw new RefusedError(
+    'bump-without-revision',
+    'the revision of the db is unknown',
+    'Add --bump-revision 0, and restart every client afterwards',
+  );
 }
 
 /**

@@ -81,7 +81,7 @@ export function draftRebuild(
       ? UNKNOWN_EFFECT
       : predictTailEffect(source.reading, base.content, base.applied + 1, keepTo);
   const kubernetes = kubernetesFacts(source, { ...base, keepTo }, decision);
-  const bump = planBump(layout.db, base, decision, kubernetes);
+  const bump = planBump(layout.db, { ...base, keepTo }, decision);
   const raisedBy = bump === null ? 0 : bump.revision - (bump.before?.revision ?? 0);
   const parameters = {
     walDir: layout.walDir,

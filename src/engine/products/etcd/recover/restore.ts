@@ -13,6 +13,7 @@ import type { MemberReading } from '../../../model/reading.ts';
 import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogPosition, MemberId } from '../../../model/raft.ts';
+import { chooseRevision } from '../../../model/revision.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { readEtcdDb } from '../disk/db/index.ts';
@@ -31,7 +32,7 @@ import {
 import { writeSnapFile } from '../write/snap-file.ts';
 import { v2StoreJson } from '../write/v2-store.ts';
 import { writeSegment } from '../write/wal.ts';
-import { bumpEdits, DEFAULT_BUMP, raisedRevision } from './bump.ts';
+import { bumpEdits, requireRevision } from './bump.ts';
 import { CLIENT_PORT } from './data-directory.ts';
 import { HOST_ADVICE } from './host-advice.ts';
 import { type StoreMember } from '../disk/raft-messages.ts';
@@ -45,9 +46,6 @@ const SEPARATE_WAL =
 const NOSPACE_CLEARED =
   'The snapshot was taken while the alarm NOSPACE was raised. The restore clears the alarm, but etcd raises it again ' +
   'if the database is still over its quota: then compact and defragment it, or raise --quota-backend-bytes';
-const EARLIER_BUMP =
-  'If the cluster was recovered or restored after this snapshot was taken, its clients have seen a raised revision ' +
-  `already: give --bump-revision a further ${DEFAULT_BUMP} for each time`;
 
 /**
  * Decides how an etcd snapshot is restored.
@@ -56,14 +54,17 @@ const EARLIER_BUMP =
  */
 export function etcdRecipe(
   snapshot: SnapshotFileReport,
-  { into, name = 'default', addresses, bumpRevision, now, act, newLogin }: RestoreRequest,
+  { into, name = 'default', addresses, bumpRevision, revisions, now, act, newLogin }: RestoreRequest,
   from: string,
 ): Recipe<RestoredEtcd> {
   const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
   for (const peerUrl of peerUrls) checkPeerUrl(peerUrl);
   const { members, alarms, isKubernetes } = readImage(from);
-  const bumpBy = bumpRevision ?? (isKubernetes ? DEFAULT_BUMP : 0);
-  const revision = bumpBy === 0 ? null : raisedRevision(snapshot.state?.revision ?? null, bumpBy);
+  const isRaised = bumpRevision === null ? isKubernetes || revisions?.replacesCluster === true : bumpRevision !== 0;
+  const facts = { known: revisions?.known ?? [], nowMs: now.getTime(), by: bumpRevision };
+  const revision = isRaised
+    ? chooseRevision({ ...facts, own: requireRevision(snapshot.state?.revision ?? null) })
+    : null;
   // NOSPACE describes the old cluster's quota, and comes back by itself. Other alarms may describe this very data.
   const keptAlarms = alarms.filter(({ alarm }) => alarm !== 'NOSPACE');
   const identity = { name, peerUrls, token: `restored-${now.toISOString()}`, revision, alarms: keptAlarms };
@@ -81,7 +82,6 @@ export function etcdRecipe(
         : []),
       ...(peerUrls.some(isSecure) ? [SELF_SIGNED] : []),
       ...(keptAlarms.length < alarms.length ? [NOSPACE_CLEARED] : []),
-      ...(isKubernetes && bumpRevision === null ? [EARLIER_BUMP] : []),
     ],
     regrowth: guessRegrowth(members, name, peerUrls),
     facts: {

@@ -162,10 +162,14 @@ function decide(request: PlanRequest, known: PlanningFacts): Decision {
     revisions: {
       isBumpOff: request.bumpRevision === 0,
       mayLoseWrites: !keepsEveryWrite || (inDoubt === 'drop' && floor < last),
-      highestSeen: Math.max(
+      known: [
         request.facts.seenRevision ?? 0,
-        ...inCluster.map(({ evidence }) => evidence.report.state?.revision ?? 0),
-      ),
+        ...(request.knownRevisions ?? []),
+        ...request.disks.flatMap(({ evidence: { report } }) => [
+          report.state?.revision ?? 0,
+          report.revisionAtEnd ?? 0,
+        ]),
+      ],
     },
     selfAddress: request.selfAddress,
     newAddresses,
@@ -396,8 +400,10 @@ export interface PlanRequest {
   showKey?: ((key: string) => string) | undefined;
   inDoubt: 'keep' | 'drop';
   newClusterId: 'auto' | 'keep' | 'new';
-  /** With 0 the revision is never raised. With null it is raised for Kubernetes data if it might go back. */
+  /** With 0 the revision is never raised. With null it is raised if it might go back. */
   bumpRevision: number | null;
+  /** The revisions that a raised one has to exceed, besides those of the disks. */
+  knownRevisions?: readonly number[];
   selfAddress: string | null;
   /** The new address of each voter, by id, name or label. Null if the source becomes a cluster of one. */
   newAddresses?: Readonly<Record<string, string>> | null;

@@ -17,6 +17,8 @@ export interface Course extends Omit<Decision, 'hosts'> {
   readonly replay?: Replay | undefined;
   /** What was given to `--snapshot`, or downloaded. */
   readonly backup?: RunBackup;
+  /** The revisions at which earlier runs have continued this cluster. */
+  readonly recordedRevisions?: readonly number[];
   /** Set if an installer owns the cluster. The operator then carries the course out. */
   readonly procedure?: InstallerProcedure;
 }

@@ -21,7 +21,7 @@ export function planRecovery(
     salvaged,
   }: DiskPick<RankedDisk & { host: Partial<SurveyedHost> }>,
   options: Pick<RunOptions, 'bumpRevision' | 'overrides' | 'tool' | 'progress' | 'salvage'>,
-  more: Partial<Pick<PlanRequest, 'onUntested' | 'factWords' | 'targetMembers'>> = {},
+  more: Partial<Pick<PlanRequest, 'onUntested' | 'factWords' | 'targetMembers' | 'knownRevisions'>> = {},
 ): Promise<RecoveryPlan> {
   const source = disks.find(({ host }) => host.name === outcome.report.source);
   return makePlan({

@@ -16,7 +16,7 @@ import type { CheckLine } from '../../../model/check-line.ts';
 import { keptAlarmFindings } from '../../../model/kept-alarms.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
 import { termInRuns } from '../../../model/member-report.ts';
-import { type RecoveryPlan, sealPlan, shortPlanId } from '../../../model/plan.ts';
+import { bumpedRevision, type RecoveryPlan, sealPlan, shortPlanId } from '../../../model/plan.ts';
 import { serversOf } from '../../../model/snapshot-file.ts';
 import { removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
@@ -38,6 +38,7 @@ import { describeNeeds } from './backup.ts';
 import { blockOldVoters } from './block-voters.ts';
 import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
+import { gatherRevisions } from './known-revisions.ts';
 import { withNextAddress } from './next-address.ts';
 import { type HostsPick, lossAfterStop, pickAgain, planRecovery } from './ranking.ts';
 import { serversOn } from '../../../cluster/situation/judge.ts';
@@ -143,7 +144,7 @@ function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }:
       const asking = { timeoutMs: VERIFY_MS, endpoints: [access.endpoint(source.server)] };
       const checks =
         plan === null
-          ? await verifyRestore(cluster, 'revision' in from ? from.revision : null)
+          ? await verifyRestore(cluster, from.revision ?? null)
           : (await verifyInCase(steps.runCase.directory, plan, cluster, asking)).checks;
       if (plan === null) steps.journal.note({ event: 'checked', step: 'verify', checks });
       return summariseChecks(checks, source, steps);
@@ -202,12 +203,13 @@ async function planAndBuild(
   pick: HostsPick,
   source: SurveyedHost,
   { runCase, options }: Steps,
+  knownRevisions: readonly number[],
 ): Promise<{ plan: RecoveryPlan; built: BuiltResult | undefined }> {
   const { progress } = options;
   const partial = partialCopyFor(source, runCase, options);
-  if (partial === null) return { plan: await planRecovery(pick, options), built: undefined };
+  if (partial === null) return { plan: await planRecovery(pick, options, { knownRevisions }), built: undefined };
   return partial.read(async () => {
-    const plan = withUnreadNote(await planRecovery(pick, options), partial);
+    const plan = withUnreadNote(await planRecovery(pick, options, { knownRevisions }), partial);
     return {
       plan,
       built: await buildAhead(plan, source.server.data, { caseDir: runCase.directory, progress, partial }),
@@ -262,7 +264,7 @@ async function prepareRecovery(
   const file = newPlanFile(runCase.directory);
   await steps.take('plan', null, async () => {
     const placed = options.selfAddress === undefined ? await withNextAddress(pick, source) : pick;
-    planned = await planAndBuild(placed, source, steps);
+    planned = await planAndBuild(placed, source, steps, await gatherRevisions(steps, course, pick));
     await checkOthers(planned.plan, source, steps, 'before');
     return `plan ${shortPlanId(planned.plan)} keeps the log of ${source.name} up to entry ${planned.plan.keepTo}`;
   });
@@ -277,7 +279,7 @@ async function prepareRecovery(
   const rebuild = {
     host: source.name,
     changeId: journal.nextChangeId(),
-    from: { plan: path.basename(file) },
+    from: { plan: path.basename(file), revision: bumpedRevision(plan) },
     memberId: plan.outcome.memberId,
     former: {
       ids: plan.cluster.members.map(({ id }) => id),
@@ -311,6 +313,7 @@ export async function restoreFor(
   options: RunOptions,
   into: string,
   act: boolean,
+  known: readonly number[] = [],
 ): Promise<RestoreReport> {
   const { name, id, address } = host.identity;
   const { assignsIds, joinsByItself } = host.server.product.membership;
@@ -327,6 +330,7 @@ export async function restoreFor(
     isIdConfigured: id !== null,
     addresses: address === null ? [] : [address],
     bumpRevision: options.bumpRevision ?? null,
+    revisions: { replacesCluster: true, known },
     newLogin: await chooseNewLogin(host.server, options),
     overrides: options.overrides ?? [],
     now: new Date(),
@@ -351,7 +355,7 @@ async function buildRestored(
   await steps.take('plan', null, async () => {
     // A run that was interrupted here has not used what it built.
     removeTree(REAL_FILES, into);
-    report = await restoreFor(source, course, steps.options, into, true);
+    report = await restoreFor(source, course, steps.options, into, true, await gatherRevisions(steps, course, pick));
     const log = report.replay?.entries ? ` and the log up to entry ${report.replay.to}` : '';
     return `the snapshot is verified, and the data of ${source.name} is built from it${log}`;
   });

@@ -26,6 +26,7 @@ import {
   whyRebuildIsGone,
 } from './earlier-run.ts';
 import { withFirstLoss } from './first-loss.ts';
+import { listRecordedRevisions } from './known-revisions.ts';
 import { findLeftDrill, NO_DRILL } from './left-drill.ts';
 import { growCluster } from './grow.ts';
 import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
@@ -197,7 +198,8 @@ class Run {
     const { forecast, course: decided } = withFirstLoss(chosen, this.runCase);
     this.earlierLoss ??= await findUnrecordedRebuild(decided, journal, this.records);
     const notices = [...this.leftDrill.notices, ...others, ...this.notices, ...describeOldRun(journal, new Date())];
-    const course = { ...decided, risks: [...notices, ...decided.risks, ...forecast.warnings] };
+    const recordedRevisions = listRecordedRevisions(survey.hosts, journal, this.records);
+    const course = { ...decided, recordedRevisions, risks: [...notices, ...decided.risks, ...forecast.warnings] };
     const drafted = {
       ...previewCourse({ course, forecast }, survey, journal, options),
       ...(this.leftDrill.clear !== null && { clearsDrill: true as const }),

@@ -11,7 +11,7 @@ import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { readEtcdDb, type EtcdDb } from '../../../../../src/engine/products/etcd/disk/db/index.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
-/** A decision as a plan makes it, without a pick before it. */
+/** A decision as a plan makes it, without a pick before it. It keeps the revision, unless `changes` raise it. */
 export function decisionFor(directory: string, changes: Partial<Decision> = {}): Decision {
   const { report } = etcdReader.read(directory, { depth: 'log' });
   return {
@@ -20,6 +20,7 @@ export function decisionFor(directory: string, changes: Partial<Decision> = {}):
     floor: report.commitFloor,
     newClusterId: 'auto',
     bumpRevision: null,
+    revisions: { isBumpOff: true, mayLoseWrites: true, known: [] },
     selfAddress: null,
     newAddresses: null,
     raftProtocol: null,
