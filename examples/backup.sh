@@ -17,7 +17,12 @@ trap 'rm -f -- "$new"' EXIT
 trap 'exit 143' HUP INT TERM
 
 # A snapshot gets its final name only after it was verified. A failure ends the script here, and every old backup stays.
-raft-inspector snapshot save -o "$new" --quiet "$@"
+raft-inspector snapshot save -o "$new" --quiet "$@" || {
+  status=$?
+  # No majority has confirmed it. It may be all that is left of the newest writes, but it replaces no good backup.
+  if [ "$status" -eq 11 ]; then mv -- "$new" "$directory/unconfirmed-$(date -u +%Y-%m-%dT%H%M%SZ).snap"; fi
+  exit "$status"
+}
 raft-inspector snapshot verify "$new" --quiet
 mv -- "$new" "$directory/$(date -u +%Y-%m-%dT%H%M%SZ).snap"
 

@@ -72,7 +72,7 @@ describe('examples', () => {
       fs.mkdirSync(bin);
       fs.mkdirSync(backups);
       // A stand-in for the tool: "saves" a text, and verifies by it.
-      const tool = `#!/bin/sh\ncase "$2" in save) echo "$STATE" >"$4" ;; verify) grep -q good "$3" ;; esac\n`;
+      const tool = `#!/bin/sh\ncase "$2" in save) echo "$STATE" >"$4"; [ "$STATE" != unconfirmed ] || exit 11 ;; verify) grep -q good "$3" ;; esac\n`;
       fs.writeFileSync(path.join(bin, 'raft-inspector'), tool, { mode: 0o755 });
       const old = ['2026-01-01T023000Z.snap', '2026-01-02T023000Z.snap', '2026-01-03T023000Z.snap'];
       for (const name of [...old, 'by-hand.snap']) fs.writeFileSync(path.join(backups, name), 'good');
@@ -87,6 +87,10 @@ describe('examples', () => {
       const left = fs.readdirSync(backups);
       assert.equal(left.length, 3);
       assert.ok(left.includes('by-hand.snap') && left.includes(old[2] ?? '') && !left.includes(old[1] ?? ''));
+      assert.equal(run('unconfirmed', '1'), 11);
+      const added = fs.readdirSync(backups).filter((name) => !left.includes(name));
+      assert.match(added.join(), /^unconfirmed-[\dTZ-]+\.snap$/);
+      assert.equal(fs.readdirSync(backups).length, 4, 'an unconfirmed one is kept, and replaces none');
     } finally {
       fs.rmSync(root, { recursive: true, force: true });
     }

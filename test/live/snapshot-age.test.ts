@@ -41,7 +41,8 @@ describe('live: the age of a backup that etcdctl wrote', function () {
 
   it('is that of its file, with a warning, in every command that gives one', () => {
     for (const words of [
-      ['snapshot', 'verify', 'night.snap', '--max-age', '26h'],
+      ['snapshot', 'verify', 'night.snap'],
+      ['snapshot', 'verify', 'night.snap', '--max-age', '26h', '--no-require-recorded-age'],
       ['snapshot', 'inspect', 'night.snap'],
       ['snapshot', 'list', 'night.snap'],
       ['snapshot', 'diff', 'night.snap', 'night.snap'],
@@ -56,6 +57,7 @@ describe('live: the age of a backup that etcdctl wrote', function () {
     const ageMs = run('snapshot', 'list', 'night.snap').data.snapshots?.[0]?.ageMs ?? 0;
     assert.ok(ageMs >= HOUR_MS && ageMs < 2 * HOUR_MS, String(ageMs));
     assert.equal(run('snapshot', 'verify', 'night.snap', '--max-age', '30m').exit.code, 10);
+    assert.equal(run('snapshot', 'verify', 'night.snap', '--max-age', '26h').exit.code, 11);
   });
 
   it('is an error with --require-recorded-age, unlike that of a backup that snapshot save wrote', () => {
@@ -68,7 +70,7 @@ describe('live: the age of a backup that etcdctl wrote', function () {
         ['snapshot', 'restore', file, '--into', `${file}.data`, '--execute'],
         [...plan, file, '-o', `${file}.yaml`],
       ].map((words) => run(...words, STRICT).exit.code);
-    assert.deepEqual(exits('night.snap'), [3, 3, 3, 4, 4]);
+    assert.deepEqual(exits('night.snap'), [11, 11, 11, 4, 4]);
     assert.deepEqual(
       fs.readdirSync(etcd.root).filter((name) => name.startsWith('night')),
       ['night.snap'],

@@ -1,4 +1,5 @@
 // What the snapshot commands do and show for a repository.
+import { UNCONFIRMED } from '../../engine/disk/snapshots/check-list.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
@@ -7,7 +8,7 @@ import { readExistingCatalog } from '../../engine/workflows/repository/catalog.t
 import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { newAttempt } from '../../engine/workflows/repository/attempts/attempt.ts';
 import { Recorder } from '../../engine/workflows/repository/attempts/recorder.ts';
-import { type Catalog, isFuture } from '../../engine/workflows/repository/history/types.ts';
+import { type Catalog, isFuture, isUsable } from '../../engine/workflows/repository/history/types.ts';
 import { listAdvisedFindings } from '../../engine/workflows/repository/protection/losses.ts';
 import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
 import type { SnapshotRecord } from '../../engine/workflows/repository/record.ts';
@@ -67,7 +68,12 @@ export async function checkRepository(
   findings.push(...recorder.findings);
   const newestMs = catalog.timelines.flatMap(({ ranges }) => ranges)[0]?.to.atMs ?? 0;
   const ageMs = catalog.nowMs - newestMs;
-  const isAgeUnknown = maxAgeMs !== Infinity && isFuture(newestMs, catalog.nowMs);
+  const isUnconfirmed = ageMs <= maxAgeMs && catalog.nowMs - findConfirmedMs(catalog) > maxAgeMs;
+  const isAgeUnknown = isUnconfirmed || (maxAgeMs !== Infinity && isFuture(newestMs, catalog.nowMs));
+  if (isUnconfirmed) {
+    const fix = 'Take another snapshot when the cluster has a leader';
+    findings.push(finding(UNCONFIRMED, 'warn', 'no majority has confirmed the recent snapshots', { fix }));
+  }
   const verdict = isDamaged(findings) ? 'BAD' : verified.undecrypted > 0 || isAgeUnknown ? 'UNVERIFIABLE' : 'VERIFIED';
   if (ageMs > maxAgeMs)
     findings.push(
@@ -85,6 +91,14 @@ export async function checkRepository(
     next: verdict === 'BAD' ? [] : [command('snapshot rehearse', [], { repo, identity })],
     screen: (style) => repositoryLines(verdict, data, findings, style),
   };
+}
+
+/** The last time at which a majority vouches for a state that the repository holds. */
+function findConfirmedMs({ backups }: Catalog): number {
+  const confirmed = backups.filter(
+    (backup) => isUsable(backup) && (backup.record.completeAt !== null || backup.lastIndex > backup.record.index),
+  );
+  return Math.max(0, ...confirmed.map(({ lastMs, seenMs }) => Math.max(lastMs, seenMs)));
 }
 
 function isDamaged(findings: readonly Finding[]): boolean {

@@ -38,6 +38,7 @@ export async function snapshotOfPlan(
         ? `${file} is not a snapshot that ${kind} takes`
         : null;
   if (report === undefined || problem !== null) throw unfit(problem ?? `${file} cannot be used`);
+  if (report.isUnconfirmed) throw unfit(`no majority confirmed ${file}, so it may lack acknowledged writes`);
   if (requiresRecordedAge) requireRecordedAge(report, Date.now());
   const check = { name: 'snapshot', ...(await checkOrigin(report, origins?.get(report.path) ?? {}, upgraded)) };
   if (check.ok === false) throw unfit(`${file} is not a snapshot of this cluster: ${check.detail}`);

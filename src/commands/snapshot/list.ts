@@ -60,7 +60,8 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
           fix: error.hint,
         }),
       );
-    findings.push(...warnOfRepositories(argv as string[]), ...ageFindings(rows, nowMs, flags['require-recorded-age']));
+    const guessed = ageFindings(rows, nowMs);
+    findings.push(...warnOfRepositories(argv as string[]), ...guessed);
     const warnings = findings
       .filter((finding) => finding.severity !== 'info' && finding.rule !== UNREACHED)
       .map((finding) =>
@@ -70,7 +71,10 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
     return {
       data: { snapshots: rows.map(withShownTime) },
       findings,
-      exits: isUnreached || errors.some((error) => error instanceof HostError) ? [EXIT.unreachable] : [],
+      exits: [
+        ...(isUnreached || errors.some((error) => error instanceof HostError) ? [EXIT.unreachable] : []),
+        ...(flags['require-recorded-age'] && guessed.length > 0 ? [EXIT.unverifiable] : []),
+      ],
       next:
         suspect === undefined
           ? retry

@@ -4,7 +4,7 @@ import { escapeControl } from '../../cli/frame/escape.ts';
 import { type LiveFlagValues, liveFlags, type OpenedCluster, withCluster } from '../../cli/cluster/live-command.ts';
 import { findingLines, paragraphs } from '../../cli/render/screen.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import { UsageError } from '../../engine/errors.ts';
+import { EXIT, UsageError } from '../../engine/errors.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { writeOnHost } from '../../engine/sites/paths/remote-files.ts';
 import { scratchDirectory } from '../../engine/sites/paths/unpack-room.ts';
@@ -50,8 +50,10 @@ For etcd, the creation time is stored in an unused part of the snapshot file, so
 is copied. The snapshot comes from one of the endpoints that you name, unless they all lag behind another member.
 If an etcd runs on a deleted or replaced database, name its host, so that the file that it has open is copied.
 
-With --repo, the snapshot is stored in a backup repository, together with its time and its cluster. A snapshot
-of a member that is cut off and behind is stored with a warning, and does not count as the newest state.`;
+With --repo, the snapshot is stored in a backup repository, together with its time and its cluster.
+
+Exits 11 if no majority has confirmed the snapshot, because it may then lack acknowledged writes. It is kept, and
+records that doubt, so it never passes as a recent backup.`;
   static override examples = [
     '-o backup.db --host etcd-1,etcd-2,etcd-3',
     '-o vault.snap --statefulset vault/vault',
@@ -132,9 +134,10 @@ function answer(
   return {
     findings,
     data: { path: file, bytes, sha256, id, member, index, term, destination },
+    exits: taken.isCurrent ? [] : [EXIT.unverifiable],
     next: [next],
     screen: (style) => [
-      `${style.good('SAVED')}  ${escapeControl(file)}  ${content}  ${showSize(bytes)}`,
+      `${taken.isCurrent ? style.good('SAVED') : style.caution('SAVED, UNCONFIRMED')}  ${escapeControl(file)}  ${content}  ${showSize(bytes)}`,
       `  taken by ${escapeControl(memberName)}, verified after writing  ${style.dim(`sha256 ${sha256}`)}`,
       ...paragraphs(
         style,

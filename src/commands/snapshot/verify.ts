@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { durationFlag, givenFlags, snapshotArg, textFlag } from '../../cli/flags/common.ts';
 import { unreadLines, verifyScreen } from '../../cli/render/snapshots.ts';
+import { UNCONFIRMED } from '../../engine/disk/snapshots/check-list.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/sites/paths/open.ts';
@@ -22,9 +23,9 @@ export interface SnapshotsData {
 }
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
-const NOTES = [MEMBER_NOT_WHOLE, LOG_NOT_READ, TOO_OLD, AGE_UNKNOWN];
+const NOTES = [MEMBER_NOT_WHOLE, LOG_NOT_READ, TOO_OLD, AGE_UNKNOWN, UNCONFIRMED];
 /** The findings whose remedy the screen shows. */
-const SHOWN_FIXES = [AGE_UNKNOWN, 'snapshot-unverifiable'];
+const SHOWN_FIXES = [AGE_UNKNOWN, UNCONFIRMED, 'snapshot-unverifiable'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData | RepositoryData> {
   static override summary = 'Check that a snapshot is intact';
@@ -32,14 +33,14 @@ export default class SnapshotVerify extends BaseCommand<SnapshotsData | Reposito
 no backup and starts no server. To prove that a server can run on it, use snapshot rehearse.
 
 The age is taken from the snapshot itself. An etcd snapshot has a time only if snapshot save took it, or if its name
-contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>. Otherwise the time of the file is used, with a warning,
-because a copied file looks newer than it is. --require-recorded-age makes that an error (exit 3).
+contains one: 2026-12-26T055125Z.snap, or <name>-<unix seconds>. A copied file looks newer than it is, so the time of a
+file passes --max-age only with --no-require-recorded-age.
 
 With --repo, it reads every snapshot and the whole log of a backup repository. The attempt and any damage that it finds
 are added to the repository's history, if you have write access. After damage, a running shipper takes a new snapshot.
 
-Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, or if its
-encryption key is missing.`;
+Exits 3 if a snapshot is damaged, and 10 if it is older than --max-age. Exits 11 if it has no checksum, if its
+encryption key is missing, if no majority confirmed it, or if only the time of its file passes --max-age.`;
   static override examples = [
     'backup.db --max-age 24h',
     '--repo s3://backups/etcd --identity key.txt',
@@ -80,7 +81,7 @@ encryption key is missing.`;
       flags.against === undefined
         ? null
         : comparedMember((await openPlaces([flags.against], { depth: 'log', progress: this.progress }))[0]);
-    const { reports, findings, tooOld } = await verifyAll(argv as string[], {
+    const { reports, findings, tooOld, isAgeUnproven } = await verifyAll(argv as string[], {
       progress: this.progress,
       makeRoom: scratchRoom,
       depth: flags['trial-restore'] ? 'restore' : 'count',
@@ -92,12 +93,14 @@ encryption key is missing.`;
     });
     findings.push(...warnOfRepositories(argv as string[]));
     const exits: ExitCode[] = [];
-    if (reports.some((report) => report.verdict === 'unverifiable')) exits.push(EXIT.unverifiable);
+    if (isAgeUnproven || reports.some((report) => report.verdict === 'unverifiable')) exits.push(EXIT.unverifiable);
     if (reports.some((report) => report.verdict === 'bad')) exits.push(EXIT.findings);
     if (findings.some(({ rule }) => rule === UNREACHED)) exits.push(EXIT.unreachable);
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
     notes.push(...new Set(findings.flatMap(({ rule, fix }) => (SHOWN_FIXES.includes(rule) ? [fix] : []))));
+    if (isAgeUnproven && flags['max-age'] !== undefined && findings.some(({ rule }) => rule === AGE_UNKNOWN))
+      notes.push('If the file was never copied, and you trust its time, add --no-require-recorded-age');
     const good = reports.find((report) => report.verdict === 'verified');
     const given = givenFlags(encryptionFlags, flags);
     const next: Command[] =

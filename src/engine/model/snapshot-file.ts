@@ -56,6 +56,8 @@ export interface SnapshotFileReport {
   takenAt: string | null;
   /** When the file was written, which is too late for a copy. Set if `takenAt` is null or in the future. */
   fileTime?: string;
+  /** Set if no majority confirmed it when `snapshot save` took it. Its state may then be older than its time. */
+  isUnconfirmed?: true;
 }
 
 export function serversOf({ confState }: SnapshotFileReport): string[] {

@@ -14,11 +14,11 @@ export interface StateAsOf {
   missing: { from: LogIndex; to: LogIndex } | null;
 }
 
-export function stateOfSnapshot({ index, takenAt, fileTime }: SnapshotFileReport): StateAsOf {
+export function stateOfSnapshot({ index, takenAt, fileTime, isUnconfirmed }: SnapshotFileReport): StateAsOf {
   return {
     index,
     time: takenAt ?? fileTime ?? null,
-    bound: fileTime === undefined ? 'exact' : 'before',
+    bound: fileTime === undefined && isUnconfirmed !== true ? 'exact' : 'before',
     missing: null,
   };
 }

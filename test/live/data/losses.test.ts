@@ -71,7 +71,7 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
   it('prefers the shipped log to a later snapshot of a member that was cut off', async () => {
     await start(['n1', 'n2', 'n3']);
     await shipWrites(5);
-    const save = async () => tool(['snapshot', 'save', ...repo, ...store.words, '--cluster-kind', 'etcd']);
+    const save = async () => tool(['snapshot', 'save', ...repo, ...store.words, '--cluster-kind', 'etcd'], 11);
     const saved = await whileCutOff(trio, () => shipWrites(20), save);
     assert.deepEqual(rules(saved), ['snapshot-unconfirmed', 'snapshot-unplaced']);
     const log = listLog();
@@ -79,6 +79,23 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     assert.deepEqual(listLog(), log);
     assert.equal(await countRestored(), 25);
     assert.equal(Object.keys(await store.readRestored([saved.data.path])).length, 5);
+  });
+
+  it('keeps a snapshot of a member without a majority, and never takes it for a recent backup', async () => {
+    await start(['n1', 'n2', 'n3']);
+    await write(5);
+    const save = ['snapshot', 'save', ...store.words, '--cluster-kind', 'etcd'];
+    await whileCutOff(
+      trio,
+      () => write(5),
+      async () => {
+        assert.deepEqual(rules(tool([...save, '-o', at('alone.snap')], 11)), ['snapshot-unconfirmed']);
+        tool([...save, ...repo], 11);
+      },
+    );
+    for (const backup of [[at('alone.snap')], repo])
+      assert.deepEqual(rules(tool(['snapshot', 'verify', ...backup, '--max-age', '1h'], 11)), ['snapshot-unconfirmed']);
+    assert.equal(Object.keys(await store.readRestored([at('alone.snap')])).length, 5);
   });
 
   it('reports a lost record, restores without it, and prunes nothing of its history until it is told to', async () => {

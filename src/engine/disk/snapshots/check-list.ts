@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import { finding, type Finding } from '../../model/finding.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -91,11 +92,19 @@ export function blankReport(path: string, format: SnapshotFileReport['format'], 
   };
 }
 
-export function concluded(report: SnapshotFileReport, list: CheckList): Verified {
-  return {
-    report: { ...report, verdict: verdictFromChecks(list.checks), checks: list.checks },
-    findings: list.findings,
-  };
+export function concluded(report: SnapshotFileReport, list: CheckList, isUnconfirmed = false): Verified {
+  const verdict = verdictFromChecks(list.checks);
+  const judged = { ...report, verdict, checks: list.checks, ...(isUnconfirmed && { isUnconfirmed }) };
+  return { report: judged, findings: [...list.findings, ...unconfirmedFindings(judged)] };
+}
+
+export const UNCONFIRMED = 'snapshot-unconfirmed';
+
+export function unconfirmedFindings({ isUnconfirmed, path }: SnapshotFileReport): Finding[] {
+  if (isUnconfirmed !== true) return [];
+  const message = `${basename(path)}: no majority confirmed this snapshot, so it may lack writes that were acknowledged before it was taken`;
+  const fix = 'Keep your earlier backups, and take another one when the cluster has a leader';
+  return [finding(UNCONFIRMED, 'warn', message, { file: path, namesPlace: true, fix })];
 }
 
 /** Adds a check to a finished report, and judges it again. */

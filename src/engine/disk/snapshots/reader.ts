@@ -38,6 +38,11 @@ export interface SnapshotReader {
   readonly verifyArchive: SnapshotFileType['verify'] | null;
   /** Records the time in a snapshot while it is downloaded, and passes other formats unchanged. Null if not needed. */
   readonly addTime: ((chunks: AsyncIterable<Uint8Array>, takenAt: Date) => AsyncIterable<Uint8Array>) | null;
+  /**
+   * Records in a verified download that it may lack acknowledged writes, and leaves other formats as they are. Null if
+   * the servers give a snapshot only with a majority.
+   */
+  readonly markUnconfirmed: ((file: string) => Promise<void>) | null;
 }
 
 /** `certain` if no other format can look like this, `likely` if one could, null if it does not match. */

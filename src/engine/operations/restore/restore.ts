@@ -1,6 +1,6 @@
 import path from 'node:path';
 import type { Recipe, Regrowth, RestoredMember, RestoreFacts, RestoreRequest } from '../../disk/restore-recipe.ts';
-import { isWholeCopy } from '../../disk/snapshots/check-list.ts';
+import { isWholeCopy, unconfirmedFindings } from '../../disk/snapshots/check-list.ts';
 import { CheckFailedError, RefusedError } from '../../errors.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { commandText } from '../../model/command.ts';
@@ -188,7 +188,12 @@ export interface RestoreOrder extends RestoreRequest {
 
 /** What the operator must not miss about a restore. */
 export function restoreFindings({ kubernetes, alarms, snapshot }: RestoreReport): Finding[] {
-  return [...kubernetesFindings(kubernetes), ...keptAlarmFindings(alarms), ...ageFindings([snapshot], Date.now())];
+  return [
+    ...kubernetesFindings(kubernetes),
+    ...keptAlarmFindings(alarms),
+    ...ageFindings([snapshot], Date.now()),
+    ...unconfirmedFindings(snapshot),
+  ];
 }
 
 /** A file without a checksum is restored only when the operator overrides this rule. */

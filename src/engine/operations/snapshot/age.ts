@@ -11,12 +11,12 @@ export const TOO_OLD = 'snapshot-too-old';
 export const AGE_UNKNOWN = 'snapshot-age-unknown';
 
 type Times = Pick<SnapshotFileReport, 'takenAt' | 'fileTime'>;
-type Dated = Times & Pick<SnapshotFileReport, 'path' | 'verdict'>;
+type Dated = Times & Pick<SnapshotFileReport, 'path' | 'verdict' | 'isUnconfirmed'>;
 
 export interface AgeLimits {
   /** The maximum age of the newest usable snapshot. */
   readonly maxAgeMs?: number | undefined;
-  /** Makes it an error if an age rests on the time of a file. */
+  /** Whether the time of a file proves nothing. That is the default with `maxAgeMs`. */
   readonly requiresRecordedAge?: boolean | undefined;
 }
 
@@ -41,7 +41,7 @@ export function withShownTime<Snapshot extends Times>(snapshot: Snapshot): Snaps
 }
 
 /** Reports the usable snapshots whose age is that of their file, in one finding for each cause. */
-export function ageFindings(snapshots: readonly Dated[], nowMs: number, isRequired = false): Finding[] {
+export function ageFindings(snapshots: readonly Dated[], nowMs: number): Finding[] {
   const guessed = snapshots.filter(
     (each) => each.verdict !== 'bad' && recordedAge(each, nowMs) === null && snapshotAge(each, nowMs) !== null,
   );
@@ -50,7 +50,7 @@ export function ageFindings(snapshots: readonly Dated[], nowMs: number, isRequir
     if (first === undefined) return [];
     const names = path.basename(first.path) + (group.length === 1 ? '' : ` and ${group.length - 1} more`);
     const message = `${names}: ${cause}, so its age is taken from the time of the file, which may be a later copy`;
-    return [finding(AGE_UNKNOWN, isRequired ? 'error' : 'warn', message, { file: first.path, namesPlace: true, fix })];
+    return [finding(AGE_UNKNOWN, 'warn', message, { file: first.path, namesPlace: true, fix })];
   };
   return [
     ...report(
@@ -67,20 +67,33 @@ export function ageFindings(snapshots: readonly Dated[], nowMs: number, isRequir
   ];
 }
 
-/** Judges the ages of the snapshots at one path. With `maxAgeMs`, one of the usable ones has to be recent enough. */
+/**
+ * Judges the ages of the snapshots at one path. With `maxAgeMs`, one of the usable ones has to be recent enough.
+ * `isUnproven` is set if only the time of a file says so, or if no majority has confirmed the newest one.
+ */
 export function judgeAge(
   reports: readonly Dated[],
   target: string,
-  { maxAgeMs, requiresRecordedAge = false }: AgeLimits,
+  { maxAgeMs, requiresRecordedAge = maxAgeMs !== undefined }: AgeLimits,
   nowMs: number,
-): { findings: Finding[]; isTooOld: boolean } {
-  if (maxAgeMs === undefined) return { findings: ageFindings(reports, nowMs, requiresRecordedAge), isTooOld: false };
-  const usable = reports.filter(({ verdict }) => verdict !== 'bad');
-  const ages = usable.map((report) => snapshotAge(report, nowMs) ?? Infinity);
+): { findings: Finding[]; isTooOld: boolean; isUnproven: boolean } {
+  const guessed = ageFindings(reports, nowMs);
+  const intact = reports.filter(({ verdict }) => verdict !== 'bad');
+  const confirmed = intact.filter(({ isUnconfirmed }) => isUnconfirmed !== true);
+  const agesOf = (group: readonly Dated[]): number[] => group.map((each) => snapshotAge(each, nowMs) ?? Infinity);
+  const isUnconfirmed = Math.min(...agesOf(intact)) < Math.min(...agesOf(confirmed));
+  if (maxAgeMs === undefined)
+    return {
+      findings: guessed,
+      isTooOld: false,
+      isUnproven: isUnconfirmed || (requiresRecordedAge && guessed.length > 0),
+    };
+  const usable = confirmed.length > 0 ? confirmed : intact;
+  const ages = agesOf(usable);
   const leastMs = Math.min(...ages);
   if (leastMs <= maxAgeMs) {
-    const isProven = usable.some((report) => (recordedAge(report, nowMs) ?? Infinity) <= maxAgeMs);
-    return { findings: ageFindings(reports, nowMs, requiresRecordedAge && !isProven), isTooOld: false };
+    const isRecorded = usable.some((report) => (recordedAge(report, nowMs) ?? Infinity) <= maxAgeMs);
+    return { findings: guessed, isTooOld: false, isUnproven: isUnconfirmed || (requiresRecordedAge && !isRecorded) };
   }
   // A snapshot is at least as old as its file, so the time of a file does prove that it is too old.
   const newest = Number.isFinite(leastMs) ? usable[ages.indexOf(leastMs)] : undefined;
@@ -90,7 +103,7 @@ export function judgeAge(
       : `${target}: the newest usable snapshot is ${recordedAge(newest, nowMs) === null ? 'at least ' : ''}` +
         `${showDuration(leastMs)} old, which is over the limit of ${showDuration(maxAgeMs)}`;
   const fix = 'Take a new snapshot, and find out why the scheduled one did not run';
-  return { findings: [finding(TOO_OLD, 'warn', message, { fix }), ...ageFindings(reports, nowMs)], isTooOld: true };
+  return { findings: [finding(TOO_OLD, 'warn', message, { fix }), ...guessed], isTooOld: true, isUnproven: false };
 }
 
 /** For the commands that act on one snapshot. @throws {RefusedError} `snapshot-age-unknown`. */

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { SEE_MEMBERS } from '../../live/failures.ts';
 import { cannotWrite, linkNew, syncDirectory } from '../../system/new-file.ts';
 import { SnapshotFinder } from './find.ts';
-import { ENCRYPTED_CHECK, isWholeCopy } from '../../disk/snapshots/check-list.ts';
+import { ENCRYPTED_CHECK, isWholeCopy, UNCONFIRMED } from '../../disk/snapshots/check-list.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { CorruptDataError, UnreachableError } from '../../errors.ts';
 import type { LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
@@ -12,6 +12,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { showDuration, showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { hashFile } from '../../system/tree.ts';
 import { verifySnapshotPath } from './index.ts';
 
 interface SavedFile {
@@ -98,7 +99,7 @@ export async function downloadSnapshot(
 ): Promise<DownloadedSnapshot> {
   const { timeoutMs = TIMEOUT_MS, progress, isThorough = false, shown = file, silenceMs } = options;
   const offer = await unlessSilent(cluster.takeSnapshot({ timeoutMs }), silenceMs);
-  const { id, member, memberName = member, isCurrent, revision } = offer;
+  const { id, member, memberName = member, revision } = offer;
   let verified!: Pick<DownloadedSnapshot, 'report' | 'origin'>;
   let takenAtMs = 0;
   const saved = await saveStream(
@@ -106,13 +107,23 @@ export async function downloadSnapshot(
     await withTime(silenceMs === undefined ? offer.chunks() : readUnlessSilent(offer.chunks(), silenceMs), new Date()),
     async (aside) => {
       verified = await checkDownload(aside, shown, offer, isThorough);
+      if (offer.isCurrent && !isBehind(verified.report, revision)) return;
+      for (const { markUnconfirmed } of (await SnapshotFinder.load()).readers) await markUnconfirmed?.(aside);
+      verified = { ...verified, report: { ...verified.report, isUnconfirmed: true } };
     },
     (bytes) => {
       takenAtMs ||= Date.now();
       progress?.(0, 0, `${showSize(bytes)} of snapshot ${id}`);
     },
   );
-  return { ...saved, ...verified, id, member, memberName, takenAtMs, isCurrent, ...(revision && { revision }) };
+  const isCurrent = verified.report.isUnconfirmed !== true;
+  const { sha256 } = isCurrent ? saved : await hashFile(file);
+  return { ...saved, ...verified, sha256, id, member, memberName, takenAtMs, isCurrent, ...(revision && { revision }) };
+}
+
+/** @param revision The revision that the member had before the snapshot was requested. */
+function isBehind({ state }: SnapshotFileReport, revision = 0): boolean {
+  return (state?.revision ?? revision) < revision;
 }
 
 function unlessSilent<T>(answer: Promise<T>, silenceMs: number | undefined): Promise<T> {
@@ -141,15 +152,14 @@ async function* readUnlessSilent(chunks: AsyncIterable<Uint8Array>, silenceMs: n
 
 export function warnIfUnconfirmed(taken: DownloadedSnapshot): Finding[] {
   const { isCurrent, member, memberName = member, revision = 0, report } = taken;
-  const saved = report.state?.revision ?? revision;
-  if (saved < revision) {
-    const behind = `the snapshot ends at revision ${saved}, although ${memberName} was at revision ${revision}`;
+  if (isBehind(report, revision)) {
+    const behind = `the snapshot ends at revision ${report.state?.revision}, although ${memberName} was at revision ${revision}`;
     const advice = 'Do not restart that server: it may run on deleted or replaced files. Save it again with --host';
     return [finding('snapshot-behind', 'warn', behind, { fix: advice })];
   }
   const message = `no majority confirmed this snapshot, so ${memberName} may lack writes that the cluster acknowledged`;
-  const fix = 'Keep it, and take another one when the cluster has a leader';
-  return isCurrent ? [] : [finding('snapshot-unconfirmed', 'warn', message, { fix })];
+  const fix = 'Keep it and your earlier backups, and take another one when the cluster has a leader';
+  return isCurrent ? [] : [finding(UNCONFIRMED, 'warn', message, { fix })];
 }
 
 /** @throws {CorruptDataError} Unless the download is complete and is the snapshot that the member announced. */

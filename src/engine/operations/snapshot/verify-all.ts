@@ -27,11 +27,13 @@ export interface VerifyAllOptions extends VerifyOptions, AgeLimits {
 export interface VerificationOfAll extends Verification {
   /** Whether a path had no usable snapshot that was recent enough. */
   tooOld: boolean;
+  /** Whether the age at a path rests on the time of a file, or on a snapshot that no majority has confirmed. */
+  isAgeUnproven: boolean;
 }
 
 /** Verifies the snapshots at each path. If a log is given or found next to one, counts the entries after it. */
 export async function verifyAll(paths: readonly string[], options: VerifyAllOptions = {}): Promise<VerificationOfAll> {
-  const all: VerificationOfAll = { reports: [], findings: [], tooOld: false };
+  const all: VerificationOfAll = { reports: [], findings: [], tooOld: false, isAgeUnproven: false };
   for (const target of paths) {
     const { reports: placed, findings } = await withLocalCopies([target], ([local]) => verifyOne(local, options)).catch(
       (error: unknown): Verification => {
@@ -49,6 +51,7 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
     all.reports.push(...placed);
     all.findings.push(...findings, ...aged.findings);
     all.tooOld ||= aged.isTooOld;
+    all.isAgeUnproven ||= aged.isUnproven;
   }
   return all;
 }

@@ -1,3 +1,4 @@
+import fs from 'node:fs';
 import path from 'node:path';
 import { learnersOf, votersOf } from '../../raft/core/configuration.ts';
 import { StorageDamagedError } from '../../raft/ports/damage.ts';
@@ -6,7 +7,7 @@ import { decodeRecord } from '../../raft/native/kv-record.ts';
 import { isBuiltIn } from '../../model/machine-names.ts';
 import { KvStateHash } from '../../raft/native/kv-state-hash.ts';
 import { readKvStream } from '../../raft/native/kv-stream.ts';
-import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX } from '../../raft/native/snapshot-layout.ts';
+import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX, UNCONFIRMED_HEADER } from '../../raft/native/snapshot-layout.ts';
 import { FileSource, isFile, listDirectory } from '../../system/file-source.ts';
 import { checkSnapshotFile, hasServiceContent, readSnapshotContent, isNativeSnapshot } from './disk/snapshot-check.ts';
 import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
@@ -49,6 +50,13 @@ export const nativeSnapshotReader: SnapshotReader = {
     ['.', 'snapshots'].map((folder) => listSnapshots(directory, folder)).find((found) => found.length > 0) ?? [],
   verifyArchive: null,
   addTime: null,
+  async markUnconfirmed(file) {
+    using source = FileSource.open(file);
+    if (!isNativeSnapshot(source)) return;
+    await using handle = await fs.promises.open(file, 'r+');
+    await handle.write(UNCONFIRMED_HEADER, 0, UNCONFIRMED_HEADER.length, 0);
+    await handle.sync();
+  },
 };
 
 function listSnapshots(directory: string, folder: string): SnapshotLocation[] {
@@ -99,7 +107,8 @@ export async function verifyNativeSnapshot(
   const report = { ...blank, ...describeSnapshot(manifest, keys) };
   const { clusterId, machine, chainHash } = manifest;
   const addresses = manifest.configuration.configuration.members.map(({ address }) => address);
-  return { ...concluded(report, list), origin: { clusterId, machine, chainHash, addresses } };
+  const isUnconfirmed = source.read(0, UNCONFIRMED_HEADER.length).equals(UNCONFIRMED_HEADER);
+  return { ...concluded(report, list, isUnconfirmed), origin: { clusterId, machine, chainHash, addresses } };
 }
 
 /** @param lockedBy The id of the key that was not given, or null if the content could be read. */

@@ -31,6 +31,8 @@ export const PART_SUFFIX = '.part';
 
 const MAGIC = 'RISNAP01';
 const END_MAGIC = 'RISNAPND';
+/** The header of a saved snapshot that no majority has confirmed. A member never writes it. */
+export const UNCONFIRMED_HEADER = Buffer.from(`${MAGIC}UNCONFRM`, 'ascii');
 
 /** The position of the manifest. */
 interface SnapshotTrailer {
@@ -45,7 +47,7 @@ export function encodeSnapshotHeader(): Buffer {
 }
 
 export function checkSnapshotHeader(bytes: Uint8Array): Decoded<null> {
-  return encodeSnapshotHeader().equals(bytes)
+  return encodeSnapshotHeader().equals(bytes) || UNCONFIRMED_HEADER.equals(bytes)
     ? decoded(null)
     : undecodable('record-damaged', 'the file does not begin as a snapshot does');
 }

@@ -100,7 +100,9 @@ export function findEarlierHistory(
 /** A leader of the old version can still give a snapshot that leads back, and that loses less. */
 function isWorthRenewing(snapshot: UpgradeSnapshot | null, list: MemberList, from: string): boolean {
   const ageMs = Date.now() - Date.parse(snapshot?.takenAt ?? '');
-  return ageMs > RENEW_SNAPSHOT_MS && memberOf(list, list.leader ?? '')?.version === from;
+  // The time of a file may be that of a later copy.
+  const mayBeOld = ageMs > RENEW_SNAPSHOT_MS || snapshot?.fileTime !== undefined;
+  return mayBeOld && memberOf(list, list.leader ?? '')?.version === from;
 }
 
 /** The plan without its commands, and the flags that gave those. Null if it is missing or damaged. */

@@ -1,10 +1,13 @@
 import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { withStamp } from '../../../../src/engine/products/etcd/snapshot/stamp.ts';
 import { verifyOne } from '../../../../src/engine/operations/snapshot/one-snapshot.ts';
+import type { SnapshotOffer } from '../../../../src/engine/live/cluster.ts';
+import { downloadSnapshot } from '../../../../src/engine/operations/snapshot/save.ts';
 import { verifyAll } from '../../../../src/engine/operations/snapshot/verify-all.ts';
 import { unpackCase, unpackMember } from '../../../helpers/corpus.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -32,10 +35,10 @@ describe('the age of an etcd snapshot', () => {
     const file = path.join(root, name);
     fs.writeFileSync(file, bytes);
     fs.utimesSync(file, new Date(), new Date(Date.now() - fileAgoMs));
-    const { reports, findings, tooOld } = await verifyAll([file], { maxAgeMs: HOUR_MS });
+    const { reports, tooOld, isAgeUnproven } = await verifyAll([file], { maxAgeMs: HOUR_MS });
     const verdict = reports[0]?.verdict;
     if (tooOld && verdict !== 'bad') return 'too old';
-    return verdict === 'verified' && findings.some(({ rule }) => rule === 'snapshot-age-unknown') ? 'warned' : verdict;
+    return verdict === 'verified' && isAgeUnproven ? 'unproven' : verdict;
   }
 
   it('is shown in days and hours if it is over the limit', async () => {
@@ -54,11 +57,11 @@ describe('the age of an etcd snapshot', () => {
     assert.equal(await judge(await stamped(plain, 2 * HOUR_MS)), 'too old');
   });
 
-  it('is that of the file, with a warning, if it records no time or one in the future', async () => {
-    assert.equal(await judge(plain), 'warned');
-    assert.equal(await judge(await stamped(plain, -HOUR_MS)), 'warned');
+  it('is not proven by the time of the file, if it records no time or one in the future', async () => {
+    assert.equal(await judge(plain), 'unproven');
+    assert.equal(await judge(await stamped(plain, -HOUR_MS)), 'unproven');
     assert.equal(await judge(await stamped(plain, -HOUR_MS), 'old.snap', 2 * HOUR_MS), 'too old');
-    assert.equal(await judge(plain, '2099-01-01T000000Z.snap'), 'warned');
+    assert.equal(await judge(plain, '2099-01-01T000000Z.snap'), 'unproven');
   });
 
   it('stays unknown to workflows, which take takenAt to be exact', async () => {
@@ -91,5 +94,46 @@ describe('the age of an etcd snapshot', () => {
     assert.equal(await judge(await stamped(plain.subarray(0, -32), 0)), 'unverifiable');
     for (const other of [Buffer.alloc(5000, 7), Buffer.from('short')])
       assert.deepEqual(await stamped(other, 0, 100), other);
+  });
+});
+
+describe('a snapshot that no majority has confirmed', () => {
+  const NATIVE = 'fixtures/native/v1-healthy/n1/snapshots/1-20-a2a794b7ea15f643.snap';
+  const etcd = (): string => path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db');
+  let root: string;
+  beforeEach(() => void (root = temporaryDirectory('raft-inspector-age-')));
+  afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
+
+  function save(from: string, name: string, facts: Pick<SnapshotOffer, 'isCurrent' | 'revision'>) {
+    const offer = { ...facts, id: 'x', member: 'n1', index: null, term: null, chunks: () => fs.createReadStream(from) };
+    return downloadSnapshot({ takeSnapshot: async () => offer }, path.join(root, name), {});
+  }
+
+  for (const [what, from, facts] of [
+    ['of etcd', etcd, { isCurrent: false }],
+    ['that is behind its server', etcd, { isCurrent: true, revision: 1e9 }],
+    ['of the embedded engine', () => NATIVE, { isCurrent: false }],
+  ] as const)
+    it(`${what} stays intact, and a copy of it still proves no age`, async () => {
+      const saved = await save(from(), 'saved.snap', facts);
+      const bytes = fs.readFileSync(saved.path);
+      assert.deepEqual([saved.isCurrent, saved.sha256], [false, crypto.hash('sha256', bytes)]);
+      const copy = path.join(root, 'copy.snap');
+      fs.writeFileSync(copy, bytes);
+      for (const limits of [{}, { maxAgeMs: 1e15 }, { maxAgeMs: 1e15, requiresRecordedAge: false }]) {
+        const { reports, findings, isAgeUnproven } = await verifyAll([copy], limits);
+        assert.deepEqual([reports[0]?.verdict, isAgeUnproven], ['verified', true]);
+        assert.ok(findings.some(({ rule }) => rule === 'snapshot-unconfirmed'));
+      }
+    });
+
+  it('does not hide that the good backups beside it are too old, and no longer counts after a later one', async () => {
+    await save(etcd(), '1.snap', { isCurrent: true });
+    await save(etcd(), '2.snap', { isCurrent: false });
+    const { reports } = await verifyAll([root]);
+    const nowMs = Date.parse(reports.find(({ isUnconfirmed }) => isUnconfirmed)!.takenAt!);
+    assert.equal((await verifyAll([root], { maxAgeMs: 0, nowMs })).tooOld, true);
+    await save(etcd(), '3.snap', { isCurrent: true });
+    assert.equal((await verifyAll([root], { maxAgeMs: HOUR_MS })).isAgeUnproven, false);
   });
 });

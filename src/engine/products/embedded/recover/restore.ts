@@ -11,7 +11,7 @@ import type { LogPosition, MemberId, Term } from '../../../model/raft.ts';
 import { RAFT_DIRECTORY, SNAPSHOT_DIRECTORY, STATE_DIRECTORY } from '../../../raft/native/layout.ts';
 import { isBuiltIn } from '../../../model/machine-names.ts';
 import { DATA_FILE } from '../../../raft/native/pages/data-file.ts';
-import { SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
+import { encodeSnapshotHeader, SNAPSHOT_SUFFIX } from '../../../raft/native/snapshot-layout.ts';
 import type { SnapshotManifest } from '../../../raft/ports/snapshot-files.ts';
 import type { Identity } from '../../../raft/ports/storage.ts';
 import { recoveredId, type NativeRestore, planNativeRestore } from '../../../raft/storage/bootstrap.ts';
@@ -168,6 +168,8 @@ async function takeSnapshot(archive: string, directory: string): Promise<Snapsho
   for (const base of baseFilesOf(source)) await copyFile(base, path.join(directory, path.basename(base)));
   for (const name of fs.readdirSync(directory)) fs.chmodSync(path.join(directory, name), 0o600);
   const manifest = verifyCopy(archive, copy);
+  // The mark of an unconfirmed snapshot is about the old cluster.
+  fs.writeFileSync(copy, encodeSnapshotHeader(), { flag: 'r+', flush: true });
   fs.renameSync(copy, path.join(directory, `${manifest.id}${SNAPSHOT_SUFFIX}`));
   return manifest;
 }

@@ -7,7 +7,7 @@ import { readEncryptionKeys } from '../disk/db/encrypted-values.ts';
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import { FileSha256 } from '../../../system/file-sha256.ts';
 import type { FileSource } from '../../../system/file-source.ts';
-import { readStamp } from './stamp.ts';
+import { isMarkedUnconfirmed, readStamp } from './stamp.ts';
 import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
 import type { RecordSink, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
@@ -43,7 +43,7 @@ export function verifyEtcdDbFile(source: FileSource, path: string, options: Veri
   checkHash(list, source, sha256, options.progress);
   list.checks.push(...imageList.checks);
   list.findings.push(...imageList.findings);
-  return { ...concluded({ ...blank, ...image }, list), origin };
+  return { ...concluded({ ...blank, ...image }, list, isMarkedUnconfirmed(source)), origin };
 }
 
 /**

@@ -7,7 +7,7 @@ import {
 } from '../../../disk/snapshots/reader.ts';
 import { type FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
 import { verifyEtcdDbFile } from './db-file.ts';
-import { withStamp } from './stamp.ts';
+import { markUnconfirmed, withStamp } from './stamp.ts';
 import { readBucketNames } from '../../../disk/snapshots/origin.ts';
 import { parseSnapName, readSnapFile } from '../disk/snap-file.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
@@ -39,6 +39,7 @@ export const etcdSnapshotReader: SnapshotReader = {
     SNAP_FOLDERS.map((folder) => listSnapFiles(directory, folder)).find((found) => found.length > 0) ?? [],
   verifyArchive: null,
   addTime: withStamp,
+  markUnconfirmed,
 };
 
 /** A bbolt file that cannot be opened is treated as etcd's, because those checks report where it is broken. */

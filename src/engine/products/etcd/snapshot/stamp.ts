@@ -1,5 +1,6 @@
 import crypto from 'node:crypto';
-import type { FileSource } from '../../../system/file-source.ts';
+import fs from 'node:fs';
+import { FileSource } from '../../../system/file-source.ts';
 
 /**
  * An etcd snapshot does not say when it was taken, so `snapshot save` writes the time into bytes that bbolt leaves
@@ -9,6 +10,8 @@ const STAMP_OFFSET = 256;
 const STAMP_BYTES = 64;
 const STAMP_END = STAMP_OFFSET + STAMP_BYTES;
 const PREFIX = 'raft-inspector taken-at ';
+/** Follows the time, if no majority has confirmed the snapshot. */
+const UNCONFIRMED = Buffer.from('raft-inspector unconfirmed');
 const HASH_BYTES = 32;
 const MAGIC_OFFSET = 16;
 const BOLT_MAGIC = 0xed0cdaed;
@@ -19,6 +22,25 @@ export function readStamp(source: FileSource): string | null {
   const [text = ''] = source.read(STAMP_OFFSET, STAMP_BYTES).toString('latin1').split('\0');
   const ms = text.startsWith(PREFIX) ? Date.parse(text.slice(PREFIX.length)) : Number.NaN;
   return Number.isNaN(ms) ? null : new Date(ms).toISOString();
+}
+
+export function isMarkedUnconfirmed(source: FileSource): boolean {
+  return (
+    source.size >= STAMP_END + UNCONFIRMED.length && source.read(STAMP_END, UNCONFIRMED.length).equals(UNCONFIRMED)
+  );
+}
+
+/** Marks a snapshot whose SHA-256 has been verified, and renews that. Any other file stays as it is. */
+export async function markUnconfirmed(file: string): Promise<void> {
+  using source = FileSource.open(file);
+  if (source.size < STAMP_END || source.read(MAGIC_OFFSET, 4).readUInt32LE() !== BOLT_MAGIC) return;
+  await using handle = await fs.promises.open(file, 'r+');
+  await handle.write(UNCONFIRMED, 0, UNCONFIRMED.length, STAMP_END);
+  const imageBytes = source.size - HASH_BYTES;
+  const hash = crypto.createHash('sha256');
+  for await (const chunk of fs.createReadStream(file, { end: imageBytes - 1 })) hash.update(chunk as Buffer);
+  await handle.write(hash.digest(), 0, HASH_BYTES, imageBytes);
+  await handle.sync();
 }
 
 /**

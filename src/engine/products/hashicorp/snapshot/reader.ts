@@ -39,6 +39,7 @@ export const hashicorpSnapshotReader: SnapshotReader = {
   find: findSnapshots,
   verifyArchive,
   addTime: null,
+  markUnconfirmed: null,
 };
 
 /** Each program names its bbolt files as it likes, so they are told apart by their buckets. */

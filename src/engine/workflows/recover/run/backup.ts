@@ -183,10 +183,11 @@ interface RestoreEnd {
 function withoutReplay({ snapshot, fetched }: RunBackup & { readonly snapshot: SnapshotFileReport }): RestoreEnd {
   const index = snapshot.index ?? 0;
   const taken = snapshot.takenAt === null ? '' : `, at ${snapshot.takenAt.slice(0, 19).replace('T', ' ')} UTC,`;
+  const earlier = snapshot.isUnconfirmed ? ', and earlier ones may be, because no majority confirmed it' : '';
   return {
     effect: 'the snapshot is restored',
     verdict: (fetched?.knownEnd.index ?? 0) > index ? 'certain' : 'possible',
-    line: `Every write after the snapshot was taken${taken} is lost. It ends at ${describeAmount(index, snapshot.state?.revision)}.`,
+    line: `Every write after the snapshot was taken${taken} is lost${earlier}. It ends at ${describeAmount(index, snapshot.state?.revision)}.`,
   };
 }
 
