@@ -1,8 +1,7 @@
 // Writes the rules of a cut for nftables or iptables. They keep no state, so they treat a connection that was open before
 // the cut like a new one, and need no connection tracking.
 import net from 'node:net';
-
-export type FirewallProgram = 'nft' | 'iptables';
+import { type FirewallProgram, frameRules } from '../kept-rules/kept-rules.ts';
 
 /** Traffic that passes the cut, in both directions. */
 export interface Passage {
@@ -35,7 +34,6 @@ interface Dialect {
   readonly countProbe: string;
   readonly reject: readonly string[];
   readonly drop: string;
-  frame(chains: Readonly<Record<'input' | 'output' | 'forward', readonly string[]>>): string[];
 }
 
 function familyOf(peer: string): 4 | 6 {
@@ -71,19 +69,6 @@ const NFT: Dialect = {
   countProbe: `tcp dport ${PROBE_PORT} counter reject with tcp reset`,
   reject: ['meta l4proto 6 reject with tcp reset', 'reject'],
   drop: 'drop',
-  frame: (chains) => [
-    // A table can be deleted only if it exists. The whole file is one transaction.
-    'table inet raft_inspector_cut',
-    'delete table inet raft_inspector_cut',
-    'table inet raft_inspector_cut {',
-    ...Object.entries(chains).flatMap(([hook, rules]) => [
-      `  chain ${hook} {`,
-      `    type filter hook ${hook} priority -1; policy accept;`,
-      ...rules.map((rule) => `    ${rule}`),
-      '  }',
-    ]),
-    '}',
-  ],
 };
 
 /** One file serves both families: each program skips the rules that are marked for the other. */
@@ -106,15 +91,6 @@ const IPTABLES: Dialect = {
   countProbe: `-p tcp --dport ${PROBE_PORT} -j REJECT --reject-with tcp-reset`,
   reject: ['-p tcp -j REJECT --reject-with tcp-reset', '-j REJECT'],
   drop: '-j DROP',
-  frame(chains) {
-    const named = Object.entries(chains).map(([hook, rules]) => ({ name: `RAFT-CUT-${hook.toUpperCase()}`, rules }));
-    return [
-      '*filter',
-      ...named.map(({ name }) => `:${name} - [0:0]`),
-      ...named.flatMap(({ name, rules }) => rules.map((rule) => `-A ${name} ${rule}`)),
-      'COMMIT',
-    ];
-  },
 };
 
 /** What leaves is rejected, so that no program waits. What arrives is dropped, because an answer would be a packet. */
@@ -131,13 +107,11 @@ export function renderRules(program: FirewallProgram, passages: readonly Passage
   const forwarded = passages
     .filter(({ peer }) => peer !== undefined)
     .flatMap((each) => [dialect.pass(each, 'out'), dialect.pass(each, 'in')]);
-  return dialect
-    .frame({
-      input: [...local('in'), ...pass('in'), ...errors, dialect.drop],
-      output: [...local('out'), ...pass('out'), dialect.countProbe, ...dialect.reject],
-      forward: [...new Set(forwarded), ...dialect.reject],
-    })
-    .join('\n');
+  return frameRules(program, 'cut', {
+    input: [...local('in'), ...pass('in'), ...errors, dialect.drop],
+    output: [...local('out'), ...pass('out'), dialect.countProbe, ...dialect.reject],
+    forward: [...new Set(forwarded), ...dialect.reject],
+  });
 }
 
 /** Adds up the packets in the lines that nft or iptables prints for the rule that counts probes. */

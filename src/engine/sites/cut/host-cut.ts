@@ -10,6 +10,7 @@ import { settleAll } from '../../system/parallel.ts';
 import { joinAddress } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { checkHost, type Host, HostError } from '../host.ts';
+import { loadScript } from '../kept-rules/kept-rules.ts';
 import { runTask } from '../task.ts';
 import { openHost } from '../transports.ts';
 import type { Cut, CutProof, CutRequest, CutServers, CutState } from './cut.ts';
@@ -72,7 +73,7 @@ async function imposeOn(host: Host, hostPlan: HostCutPlan, record: string): Prom
       { cause: error },
     );
   }
-  await runTask(host, 'make the cut last', script('keep'), [trial, survey.unit ?? '', script('load')]);
+  await runTask(host, 'make the cut last', script('keep'), [trial, survey.unit ?? '', loadScript()]);
 }
 
 async function readCount(host: Host): Promise<Summary & { count: number | null }> {

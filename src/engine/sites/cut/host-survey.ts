@@ -1,14 +1,13 @@
 // Reads the facts of a host on which its cut depends.
 import net from 'node:net';
-import path from 'node:path';
 import { addressOf, splitAddress } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { readNetwork } from '../addresses.ts';
+import { type FirewallProgram, findStartingUnit, valuesIn } from '../kept-rules/kept-rules.ts';
 import type { HostServer } from '../servers/find-server.ts';
 import { installedServer } from '../servers/installed-server.ts';
 import { runTask } from '../task.ts';
 import type { CutRequest } from './cut.ts';
-import type { FirewallProgram } from './firewall.ts';
 
 export interface CutSurvey {
   readonly host: string;
@@ -40,13 +39,6 @@ export function spellAddress(text: string): string[] {
   return net.isIPv4(address) ? [address] : [];
 }
 
-function findStartingUnit({ service, foundIn }: HostServer): string {
-  if (service.kind === 'systemd') return service.title;
-  if (service.kind === 'static-pod') return 'kubelet.service';
-  // With the operator's own commands, it is still the unit that starts the server at boot.
-  return foundIn.endsWith('.service') ? path.posix.basename(foundIn) : '';
-}
-
 function parseLogin(connection: string): CutSurvey['login'] {
   const [client = '', , server = '', port = ''] = connection.trim().split(' ');
   const [[from], [to]] = [spellAddress(client), spellAddress(server)];
@@ -68,9 +60,7 @@ export async function surveyForCut(server: HostServer, request: CutRequest): Pro
     runTask(host, task, 'printf %s "${SSH_CONNECTION-}"', [], { asLoginUser: true }),
     readNetwork(host, [...new Set(names.filter((name) => /^[\w:][\w.:-]*$/.test(name)))]),
   ]);
-  const values = (key: string): string[] => [
-    ...new Set(output.split('\n').flatMap((line) => (line.startsWith(`${key} `) ? [line.slice(key.length + 1)] : []))),
-  ];
+  const values = (key: string): string[] => valuesIn(output, key);
   const resolve = (name: string): string[] =>
     (Object.hasOwn(resolved, name) ? (resolved[name] ?? []) : []).flatMap(spellAddress);
   const resolveAllowed = (name: string): string[] => {

@@ -3,7 +3,7 @@
 cat -- "$cut/summary" || exit
 echo
 [ -f "$cut/rules" ] && is_in_force "$cut/rules" || exit 0
-if is_nft "$cut/rules"; then
+if [ "$(program_of "$cut/rules")" = nft ]; then
   nft -n list chain inet raft_inspector_cut output
 else
   for program in $(iptables_programs); do "$program" -w -v -S RAFT-CUT-OUTPUT; done

@@ -1,4 +1,4 @@
 # Finds the directory of the cut, and includes what its scripts share.
 . ../../shell/state.sh
 cut=$state/cut
-. ./common.sh
+. ./trial.sh

@@ -1,14 +1,6 @@
 # Prints what the cut of a host depends on, one fact on each line. Takes the unit that starts the server, if any.
 . ./place.sh
-if has nft && nft list tables >/dev/null 2>&1; then
-  echo program nft
-elif has iptables-restore && iptables -w -S OUTPUT >/dev/null 2>&1; then
-  echo program iptables
-  [ ! -e /proc/net/if_inet6 ] || has ip6tables || echo open ipv6
-fi
-if [ -n "$1" ] && [ -w "$units" ]; then
-  case $(systemctl show -p LoadState -- "$1" 2>/dev/null) in *=loaded) echo held "$1" ;; esac
-fi
+survey_rules "$1"
 # systemd-resolved and NetworkManager keep the servers behind their local resolvers in files of their own.
 cat /etc/resolv.conf /run/systemd/resolve/resolv.conf /run/NetworkManager/no-stub-resolv.conf 2>/dev/null |
   while read -r key address _; do [ "$key" != nameserver ] || echo resolver "$address"; done

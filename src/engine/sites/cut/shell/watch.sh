@@ -1,6 +1,6 @@
 # Takes rules back that are still on trial after a time. Takes the directory of the cut, the id, and the seconds.
 cut=$1
-. ./common.sh
+. ./trial.sh
 left=$3
 while [ "$left" -gt 0 ] && [ -e "$cut/trial.$2" ]; do
   sleep 1
