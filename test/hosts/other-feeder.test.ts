@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import type { RunReport } from '../../src/engine/model/run-report.ts';
 import { type Running, useBed, waitFor } from './bed/bed.ts';
 import { envelopeOf } from './drill-on-bed.ts';
+import { ATTESTED } from './run-helpers.ts';
 
 for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
   describe(`hosts: recover run on a repository of ${product} that a shipper feeds`, function () {
@@ -23,9 +24,12 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
         '--json',
         ...words,
       ]);
-      const risks = envelopeOf<RunReport>(answer).data?.risks;
-      assert.ok(risks, answer.stdout);
-      return risks.find((risk) => risk.includes('drill run restore'));
+      const { data, error } = envelopeOf<RunReport>(answer);
+      assert.ok(data?.risks, answer.stdout);
+      if (error?.message.startsWith('original-serves') !== true)
+        return data.risks.find((risk) => risk.includes('drill run restore'));
+      assert.equal(answer.code, 4);
+      return `${error.message} ${error.hint}`;
     }
 
     function readLease(): { isReleased?: boolean; shipped: { index: number; completeAtMs: number } | null } {
@@ -43,10 +47,11 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
       await writes;
     });
 
-    it('warns on a spare, and names the drill', async () => {
+    it('refuses on a spare, names the drill, and goes on with an override', async () => {
       const warning = (await findWarning(2)) ?? '';
-      assert.match(warning, /^Another cluster still serves and feeds this repository/);
+      assert.match(warning, /^original-serves: another cluster still serves and feeds this repository/);
       assert.equal(warning.includes('revokes leases'), product === 'vault');
+      assert.match((await findWarning(2, '--override', 'original-serves')) ?? '', /^Another cluster still serves/);
     });
 
     it('does not warn on the cluster that feeds it, also in a rewind while clients write', async () => {
@@ -70,7 +75,7 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
 
     if (product === 'etcd')
       it('counts a restore as a proof, and warns on a spare that serves an earlier copy', async () => {
-        const restore = ['recover', 'run', ...bed().hostFlags([2]), '--repo', 'repo', '--json'];
+        const restore = ['recover', 'run', ...bed().hostFlags([2]), '--repo', 'repo', '--json', ...ATTESTED];
         const { confirm } = envelopeOf<RunReport>(await bed().cli(restore)).data;
         const restored = await bed().cli([...restore, '--execute', '--confirm', String(confirm)]);
         assert.equal(restored.code, 0, restored.stdout);

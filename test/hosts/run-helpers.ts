@@ -5,7 +5,7 @@ import type { Bed } from './bed/bed.ts';
 export interface RunResult {
   readonly code: number | null;
   readonly data: RunReport;
-  readonly error: { message: string } | null;
+  readonly error: { message: string; rule?: string } | null;
   readonly next: string[];
   /** Everything that the command printed, for the message of an assertion. */
   readonly said: string;
@@ -22,7 +22,10 @@ export async function recoverRun(
   return { ...envelope, code, said: `${stderr}\n${stdout}` };
 }
 
-/** Previews a run, checks its situation, and executes it with the word that the preview gives. */
+/** Attests that the old voters which do not answer are off. */
+export const ATTESTED = ['--override', 'nodes-unreachable'];
+
+/** Previews a run, checks its situation, and executes it with the word that the preview gives. A silent majority is attested. */
 export async function previewAndExecute(
   bed: Bed,
   situation: RunReport['situation'],
@@ -30,9 +33,14 @@ export async function previewAndExecute(
   hosts?: readonly number[],
 ): Promise<RunResult> {
   const preview = await recoverRun(bed, args, hosts);
-  assert.equal(preview.code, 0, preview.said);
+  const isAsked = preview.error?.rule === 'nodes-unreachable';
+  assert.equal(preview.code, isAsked ? 4 : 0, preview.said);
   assert.equal(preview.data.situation, situation, preview.said);
-  return recoverRun(bed, [...args, '--execute', '--confirm', preview.data.confirm], hosts);
+  return recoverRun(
+    bed,
+    [...args, ...(isAsked ? ATTESTED : []), '--execute', '--confirm', preview.data.confirm],
+    hosts,
+  );
 }
 
 /** Writes a few keys through one host, which therefore holds them, and returns them. */

@@ -34,6 +34,7 @@ import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
 import { manner } from '../frame/output-options.ts';
 import type { Values } from '../flags/common.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { type joinFlags, joinOptions, unsealWaitMs } from '../flags/join.ts';
 import { type ChangeState, membershipChangeLines } from '../render/cluster.ts';
 import {
@@ -101,7 +102,7 @@ const HOST_TIMEOUT_MS = 10 * 60_000;
 export const membershipFlags = { ...changeFlags, ...liveFlags };
 
 type FlagValues = Interfaces.InferredFlags<typeof membershipFlags> &
-  Values<typeof joinFlags> & { case?: string | undefined };
+  Values<typeof joinFlags> & { case?: string | undefined; override?: string[] | undefined };
 
 /** What a command passes to `MembershipCommand.change`. */
 export interface MembershipUse {
@@ -141,8 +142,8 @@ interface Planned {
  */
 export abstract class MembershipCommand extends ChangeCommand<MembershipChangeReport> {
   protected async change(flags: FlagValues, use: MembershipUse): Promise<Answer<MembershipChangeReport>> {
-    // Every refusal here is the cluster's own and protects its data: none can be lifted.
-    this.checkOverrides([]);
+    // Every other refusal is the cluster's own and protects its data.
+    this.checkOverrides(use.joining === undefined ? [] : OVERRIDES['member add']);
     return withCluster(flags, async (opened) => {
       const list = await readMembers(opened, use, flags.execute === true);
       const planned = await planChange(use, opened, list, flags);
@@ -193,6 +194,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     this.changing(again);
     const run = await runOnHosts(opened.cluster, plan, onHosts, {
       ...joinOptions(flags),
+      overrides: this.globals.override,
       timeoutMs: this.globals.timeout ?? HOST_TIMEOUT_MS,
       unsealTimeoutMs: unsealWaitMs(this.globals.timeout),
       journal: journal ?? NO_JOURNAL,
@@ -321,6 +323,7 @@ async function planChange(
   const own = planMembership(request, list, cluster.kind);
   const plan = { ...own, severe: own.severe ?? onHosts?.severe ?? null };
   const again = withFlags(use.command, {
+    override: flags.override,
     ...opened.connection,
     ...executeFlags(list.clusterId, plan.severe !== null && !isLab),
   });
@@ -407,7 +410,7 @@ async function findHostChange(
 ): Promise<MemberChangeOnHosts | null> {
   if (joining === undefined || hosts === null) return null;
   const { planOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
-  const options = { ...hosts, ...joinOptions(flags), isPreview: flags.execute !== true };
+  const options = { ...hosts, ...joinOptions(flags), overrides: flags.override, isPreview: flags.execute !== true };
   const change = await planOnHosts(joining, leaving ?? null, list, options);
   if (change !== null || (!namesHosts(flags) && joining.address !== undefined)) return change;
   const unusable = hosts.unusable.find(({ host }) => host.name === joining.id);

@@ -1,6 +1,7 @@
+import type { SilentMajorityError } from '../../engine/cluster/situation/silent-majority.ts';
 import { DeclinedError, InspectorError } from '../../engine/errors.ts';
 import { commandText } from '../../engine/model/command.ts';
-import { asSentence } from '../../engine/model/measure-words.ts';
+import { asSentence, showList } from '../../engine/model/measure-words.ts';
 import type { LiveFlagValues } from '../cluster/live-flags.ts';
 import type { HostFlagValues } from '../flags/hosts.ts';
 import { askText } from '../frame/change-command.ts';
@@ -35,6 +36,17 @@ export async function askForService(why: string): Promise<Pick<HostFlagValues, '
     'service-stop': await demand('Command that stops it, as root:'),
     'service-start': await demand('Command that starts it, as root:'),
   };
+}
+
+/** Asks in words what `--override nodes-unreachable` attests. @throws {DeclinedError} Unless the answer is yes. */
+export async function askForAttestation({ machines, reason }: SilentMajorityError): Promise<void> {
+  writeError(
+    `${escapeControl(asSentence(reason, machines))}\n` +
+      'A second cluster beside them would split the writes. Check at your provider, hypervisor or power supply.\n',
+  );
+  const answer = await ask(`Off or fenced, and staying so: ${escapeControl(showList(machines))}? Type yes:`);
+  if (answer.toLowerCase() !== 'yes')
+    throw new DeclinedError('the old majority may still serve; nothing was changed', 'Bring it back, or switch it off');
 }
 
 /** The work is done by now, so nothing that happens here is a failure of the command. */

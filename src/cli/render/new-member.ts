@@ -47,7 +47,7 @@ export function* retireAdviceLines({ members }: MembershipPlan, product: Product
 
 /** What the command does on each host, or has done there. */
 export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutcome | null, style: Style): Lines {
-  const { server, leaving, oldBytes, blockedOn, forecast } = change;
+  const { server, leaving, oldBytes, blockedOn, blocks, forecast } = change;
   const { host, product, service, data } = server;
   if (outcome !== null) {
     const { keptIn, changedFiles, unblockedOn } = outcome;
@@ -62,6 +62,7 @@ export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutco
     change.isRunning && !change.isUnderWay && `Stop ${product.title} (${service.title}).`,
     oldBytes !== null && `Set the earlier data in ${data.dataDir} aside (${showSize(oldBytes)}). Nothing is deleted.`,
     blockedOn.length > 0 && `Lift its block as an old voter on ${showList(blockedOn)}.`,
+    blocks.length > 0 && `Block the old voters ${showList(blocks)}, as the other members do.`,
     ...forecast.edits.map(
       ({ file, settings }) => `Change the settings in ${file} (${settings.join(', ')}), and keep a copy.`,
     ),

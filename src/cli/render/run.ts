@@ -2,7 +2,6 @@ import path from 'node:path';
 import { formatCommand } from '../../engine/model/command.ts';
 import { counted, showDuration, showList } from '../../engine/model/measure-words.ts';
 import type { HostAction, RunReport } from '../../engine/model/run-report.ts';
-import { isBlockCommand } from '../../engine/workflows/recover/run/returning-voters.ts';
 import { undoRunCommand } from '../../engine/workflows/recover/run/run-case.ts';
 import type { RunUndoReport, UndoneHost } from '../../engine/workflows/recover/run/undo.ts';
 import { salvageParagraphs } from './salvage.ts';
@@ -69,7 +68,8 @@ function* previewHead(report: RunReport, isIdle: boolean, style: Style): Lines {
   const { situation, fork: product = report.product, clusterId } = report;
   if (report.changed === false && report.state === 'done')
     return yield* head(style, 'ALREADY HEALTHY', `${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
-  const verdict = situation === 'conflict' || situation === 'healthy' ? situation : isIdle ? 'degraded' : 'preview';
+  const isSettled = situation === 'conflict' || (situation === 'healthy' && report.unevenBlocks === undefined);
+  const verdict = isSettled ? situation : isIdle ? 'degraded' : 'preview';
   const subject = verdict === 'preview' ? `${situation} ` : '';
   yield* head(style, capitals(verdict), `${subject}${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
 }
@@ -92,11 +92,8 @@ function obstacleLines(obstacles: NonNullable<RunReport['obstacles']>): string[]
   return [`Nothing was changed. The run cannot begin, for ${obstacles.length} reasons:`, ...each];
 }
 
-/** Commands are not wrapped, so that they can be copied. */
 function noteLines(notes: readonly string[], style: Style): string[] {
-  return notes.flatMap((note, at) =>
-    labelled(isBlockCommand(note) ? unwrapped(style) : style, at === 0 ? 'Note' : '', note, style.caution),
-  );
+  return notes.flatMap((note, at) => labelled(style, at === 0 ? 'Note' : '', note, style.caution));
 }
 
 function missingPodLines({ missingPods = [] }: RunReport, style: Style): string[] {
@@ -214,7 +211,7 @@ function describeUnfencing({ state, unfences }: RunUndoReport): string | null {
 
 function describeUnblocking({ state, unblocks, hosts }: RunUndoReport): string[] {
   if (state === 'preview' && unblocks.length > 0)
-    return [`The routing rules that block ${showList(unblocks)} on these hosts are lifted, if you have set them.`];
+    return [`These hosts stop treating ${showList(unblocks)} as old voters, and lift their blocks.`];
   return hosts.flatMap(({ host, unblocked }) =>
     unblocked.length === 0 ? [] : [`${host} no longer blocks ${showList(unblocked, 'or')}.`],
   );

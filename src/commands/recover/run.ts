@@ -12,10 +12,11 @@ import { CAN_ASK, changeFlags, consentTo, executeFlags, PartlyDoneError } from '
 import { hashKey } from '../../cli/frame/escape.ts';
 import { withKeysShown } from '../../engine/model/salvage.ts';
 import { withPartialResult } from '../../cli/frame/failure.ts';
+import { SilentMajorityError } from '../../engine/cluster/situation/silent-majority.ts';
 import { UnseenHostsError } from '../../engine/workflows/recover/run/unseen-hosts.ts';
 import { showOnStderr, showWarning } from '../../cli/frame/output-options.ts';
 import { CaseCommand } from '../../cli/recover/case-command.ts';
-import { askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
+import { askForAttestation, askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY, SALVAGE_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
 import { refuseStaleConfirmation, pointFlags, waysPastServing, withTarget } from '../../cli/recover/rewind.ts';
@@ -60,6 +61,9 @@ write. A cluster that serves is rewound only if --replace names every host.
 The hosts need only sshd and sudo. Old data is set aside on its host and never deleted. The journal and the report are
 kept in a case directory on this machine. No stored value stays there, unless you add --no-data-on-hosts.
 
+A majority that does not answer may still serve elsewhere. The run then asks you to attest, with --override
+nodes-unreachable, that those machines are off or fenced. The members of Consul, Nomad and Vault block the old voters.
+
 After an interruption, or when a missing host is back, run the same command again. Another operator can do
 so from any directory, because the journal is also kept on the hosts. recover undo puts the old cluster back.
 
@@ -85,7 +89,10 @@ and 9 if there is no data to recover from.`;
     'target-members': choices.count(1, 'Number of voters to end with (default: as many as before)'),
     'self-address': choices.text('<address>', 'New peer address of the survivor, if its settings do not show it'),
     salvage: choices.toggle(SALVAGE_SUMMARY),
-    'block-old-voters': choices.toggle('Consul, Nomad, Vault: block the missing voters before the new cluster starts'),
+    'block-old-voters': choices.toggle('Consul, Nomad, Vault: keep the old voters from the peer ports (default)'),
+    'no-block-old-voters': choices.toggle('Set no rules, although old voters can then overwrite the new cluster', {
+      exclusive: ['block-old-voters'],
+    }),
     'reset-password': choices.toggle('etcd: give the user in ETCDCTL_USER that password in the restored data'),
     'bump-revision': choices.count(0, BUMP_SUMMARY),
     binary: choices.text('<file>', 'Server program for rehearsal and replay (default: $ETCD_BINARY etc., then PATH)'),
@@ -132,6 +139,12 @@ and 9 if there is no data to recover from.`;
       if (!this.globals.yes && answer.data.state !== 'preview') await offerProfile(flags, answer.data.product);
       return answer;
     } catch (error) {
+      if (error instanceof SilentMajorityError) {
+        this.clearProgress();
+        await askForAttestation(error);
+        this.globals.override.push(error.rule);
+        return this.guide(flags);
+      }
       if (!(error instanceof UnknownServiceError) || flags['service-stop'] !== undefined) throw error;
       this.clearProgress();
       return this.guide({ ...flags, ...(await askForService(error.message)) });
@@ -187,7 +200,7 @@ and 9 if there is no data to recover from.`;
       selfAddress: flags['self-address'],
       targetMembers: flags['target-members'],
       salvage: flags.salvage,
-      blocksOldVoters: flags['block-old-voters'],
+      blocksOldVoters: flags['no-block-old-voters'] !== true,
       bumpRevision: flags['bump-revision'],
       resetsPassword: flags['reset-password'],
       overrides: override,
@@ -279,6 +292,10 @@ and 9 if there is no data to recover from.`;
       showOnStderr((style) => [...runLines(preview, style), '']);
     const error = unknownService ?? first;
     const salvage = preview.offersSalvage ? [withFlags(shown, { salvage: true })] : [];
+    if (error instanceof SilentMajorityError) {
+      const attested = { override: [...this.globals.override, error.rule], ...executeFlags(preview.confirm, true) };
+      return withPartialResult(error, { data: preview, next: [withFlags(shown, attested), ...salvage] });
+    }
     const own = error instanceof UnseenHostsError ? error.waysOn(shown) : error.next;
     const next = error instanceof OtherPasswordError ? [withFlags(shown, { 'reset-password': true })] : own;
     return withPartialResult(error, { data: preview, next: [...salvage, ...next] });

@@ -31,6 +31,8 @@ export interface JoinWays {
   listTargets(settings: Settings): JoinTarget[];
   /** The host that a server advertises, if its settings say it, and the ports at which others know it. */
   describeSelf(settings: Settings): { readonly host: string | null; readonly ports: readonly number[] };
+  /** The ports on which a server takes Raft and gossip from other servers, beginning with that for Raft. */
+  listPeerPorts(settings: Settings): number[];
   /** Asks without a token, and changes nothing. @param get Sends a GET from the host of the server. */
   identify(
     target: JoinTarget & { readonly address: string },

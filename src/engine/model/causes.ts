@@ -454,6 +454,26 @@ export const OTHER_HISTORY: Cause = {
   returns: 'recover',
 };
 
+export const OLD_VOTER_BACK: Cause = {
+  id: 'old-voter-back',
+  summary: 'A voter of the cluster before its recovery runs again',
+  check:
+    'The members remember the voters that the recovery could not reach, and the peer port of one takes connections',
+  repair:
+    'Stop that server, because clients that reach it get the old cluster. recover run with its host compares its data, ' +
+    'sets it aside, and makes it a member',
+  returns: 'recover',
+};
+
+export const BLOCK_UNEVEN: Cause = {
+  id: 'block-uneven',
+  summary: 'Not every member blocks the voters of the cluster before its recovery',
+  check:
+    'A member lacks the rules, has lost them to a reload of its firewall, or blocks a machine that is a member now',
+  repair: 'recover run gives all members the same block, and stops no server for that',
+  returns: 'recover',
+};
+
 export const DIVERGED: Cause = {
   id: 'diverged',
   summary: 'The members hold different data',

@@ -1,3 +1,4 @@
+import type { BlockedVoter } from './block.ts';
 import type { CheckLine } from './check-line.ts';
 import type { InstallerProcedure } from './cluster-installer.ts';
 import type { DraftedEdit } from './forecast.ts';
@@ -61,7 +62,7 @@ export interface ServerNow {
 export interface OldVoter {
   readonly id: string;
   readonly name: string | null;
-  /** Its peer addresses. Empty if only a snapshot names it. */
+  /** Its peer addresses. Empty if the data does not record them. */
   readonly addresses: readonly string[];
 }
 
@@ -157,6 +158,10 @@ export interface RunReport {
   readonly risks: readonly string[];
   /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */
   readonly oldVoters?: (OldVoters & { readonly warning: readonly string[]; readonly mayBePods?: true }) | null;
+  /** The old voters that the members of a rebuilt cluster block or remember. Absent if there are none. */
+  readonly blocks?: readonly BlockedVoter[];
+  /** The hosts of members on which the run corrects the block of old voters. Absent if there are none. */
+  readonly unevenBlocks?: readonly string[];
   /** The part of `risks` that the operator has to do after the run. */
   readonly followUps?: readonly string[] | undefined;
   /** Set if the only member that is down has no host, and can be removed instead of replaced. */

@@ -36,6 +36,8 @@ export interface SnapshotFileReport {
   /** The entries in the member's log after this snapshot. Null if there is no log next to it. */
   entriesPast: number | null;
   confState: { voters: MemberId[]; learners: MemberId[] } | null;
+  /** The peer addresses of the servers, by their ids. Absent if the snapshot does not record them. */
+  peerAddresses?: Record<MemberId, string[]>;
   /** The content counted by type. Empty if the content is opaque. */
   parts: { type: string; count: number; bytes: number | null }[];
   /** etcd: revision, live keys, HashKV, and the hash that `snapshot status` prints. */

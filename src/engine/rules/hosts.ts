@@ -50,9 +50,19 @@ export const RUNNING = {
     },
     'nodes-unreachable': {
       cause:
-        'The cluster would be rebuilt, and a majority of its voters may still run on nodes that Kubernetes has lost contact with.',
+        'The cluster would be rebuilt, and a majority of its voters is silent: on machines that do not answer or are not named, or on nodes that Kubernetes has lost contact with. It may still serve its clients.',
       remedy:
-        'Bring back the nodes or their kubelets. Otherwise switch those machines off, and attest that with the override.',
+        'Bring back those machines. Otherwise make sure that they are off or fenced and stay so, and attest that with the printed command.',
+    },
+    'block-impossible': {
+      cause:
+        'Old voters of Consul, Nomad or Vault could overwrite the rebuilt cluster, and a host cannot block them for good: it has no `nft`, `iptables` or `ip rule`, no systemd unit starts its server, or `/etc/systemd/system` cannot be written.',
+      remedy: 'Correct that. Override it only if the old machines are destroyed, or are kept away in another way.',
+    },
+    'original-serves': {
+      cause:
+        'The cluster of the backup still feeds the repository, or a majority of its voters answers, on other hosts than the named ones. A copy would act on the same clients and systems, as Vault revokes leases.',
+      remedy: 'Test a backup with `drill run restore`. To replace that cluster, name its hosts or stop it.',
     },
     'ambiguous-server': {
       cause: 'A server would be stopped, and it is not certain which member it is.',

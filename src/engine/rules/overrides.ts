@@ -35,6 +35,8 @@ export const OVERRIDES = {
     'peers-unreachable',
     'scaled-down',
     'nodes-unreachable',
+    'block-impossible',
+    'original-serves',
     'joins-other-cluster',
   ],
   'drill run': [
@@ -47,6 +49,8 @@ export const OVERRIDES = {
     'peers-unreachable',
     'no-lock',
   ],
+  'member add': ['block-impossible'],
+  'member replace': ['block-impossible'],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
   'snapshot restore': ['unverified-snapshot', 'forced-recovery'],

@@ -15,13 +15,13 @@ interface Changes {
   readonly answer?: (question: Question, described: Described) => unknown;
 }
 
-function decide(lines: readonly string[], changes: Changes = {}): Decision {
+function decide(lines: readonly string[], changes: Changes = {}) {
   const described = new Described(lines.join('\n'));
   const facts = { ...described.facts, ...changes.facts?.(described.facts) };
   const answers = new Map<string, unknown>();
   for (;;) {
     const result = decideCourse(facts, answers);
-    if (!('questions' in result)) return result.decision;
+    if (!('questions' in result)) return { ...result.decision, obstacles: result.forecast.obstacles };
     for (const question of result.questions)
       answers.set(keyOf(question), changes.answer?.(question, described) ?? described.answer(question));
   }
@@ -144,15 +144,16 @@ describe('a course for described hosts', () => {
       wasRunning: true,
       standing: name === 'a' ? 'stopped' : 'node-lost',
     }));
-    const hintFor = (life: string): string | undefined =>
+    const decideFor = (life: string) =>
       decide(
         ['host a log=2:1-40', 'missing b', 'missing c', 'elsewhere b life=unidentified', `elsewhere c life=${life}`],
-        {
-          facts: () => ({ workload: { title: 'the set', pods, leftClaims: [] } as never }),
-        },
-      ).conflict?.hint;
-    assert.match(hintFor('unidentified')!, /^Do not rebuild the cluster/);
-    assert.match(hintFor('silent')!, /--override nodes-unreachable/);
+        { facts: () => ({ workload: { title: 'the set', pods, leftClaims: [] } as never }) },
+      );
+    assert.match(decideFor('unidentified').conflict!.hint, /^Do not rebuild the cluster/);
+    // The whole course is shown together with the question.
+    const { situation, obstacles } = decideFor('silent');
+    assert.deepEqual([situation, obstacles.length], ['recover', 1]);
+    assert.match(obstacles[0]!.hint, /--override nodes-unreachable/);
   });
 });
 

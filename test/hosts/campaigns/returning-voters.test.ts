@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { productNamed } from '../../../src/engine/products/index.ts';
-import { describeReturningVoters, isBlockCommand } from '../../../src/engine/workflows/recover/run/returning-voters.ts';
+import { shellQuote } from '../../../src/engine/model/shell-quote.ts';
 import { pause } from '../../helpers/pause.ts';
 import { type Bed, useBed, waitFor } from '../bed/bed.ts';
 import { ownFlags } from '../recover-product.ts';
@@ -26,7 +26,7 @@ class NewCluster {
 
   constructor(
     readonly bed: Bed,
-    readonly hosts: readonly number[],
+    readonly hosts: number[],
   ) {}
 
   /** The old voters have writes that the new cluster lacks, and the new cluster has writes that they lack. */
@@ -62,12 +62,6 @@ class NewCluster {
     Object.assign(this.keys, await writeKeys(this.bed, prefix, 3));
   }
 
-  /** Runs commands on every host, as the operator would. */
-  async type(commands: readonly string[]): Promise<void> {
-    for (const n of this.hosts)
-      for (const command of commands) await this.bed.client(['ssh', this.bed.name(n), command]);
-  }
-
   /** Everything that shows an influence of the old voters. An election does not, since a busy machine causes those. */
   async disturbances(): Promise<string[]> {
     const { bed, hosts } = this;
@@ -95,21 +89,7 @@ class NewCluster {
     assert.deepEqual(await this.disturbances(), []);
   }
 
-  /** Lifts these blocks while the old majority serves. */
-  async assertDisturbed(blocks: readonly string[]): Promise<void> {
-    await this.type(blocks.map((line) => line.replace(' add ', ' del ')));
-    // Behind the blocks, the autopilot of Consul or Nomad may have dropped host 3 from the old cluster. An old server then
-    // looks for it again only when it starts.
-    if (this.bed.installer.service !== 'vault') await this.bed.restart(1);
-    await pause(WATCH_MS);
-    const found = await waitFor('a disturbance', async () => {
-      const now = await this.disturbances();
-      return now.length > 0 && now;
-    });
-    console.log(found.map((line) => `      ${line}`).join('\n'));
-  }
-
-  /** Adds the old hosts again, whose servers are stopped. They hold writes of their own, which may be a conflict. */
+  /** Adds the old hosts again, which may be running. They hold writes of their own, which may be a conflict. */
   async takeBack(): Promise<void> {
     const { bed } = this;
     const all = [1, 2, ...this.hosts];
@@ -125,167 +105,161 @@ async function switchOn(bed: Bed, n: number): Promise<void> {
   await bed.installer.afterStart?.(bed, n);
 }
 
+/** Runs the command that a screen ends with, and returns the screen of that. */
+async function runNext(bed: Bed, words: readonly string[]): Promise<string> {
+  const { next } = JSON.parse((await bed.cli([...words, '--json'])).stdout);
+  const own = words[1] === 'undo' ? [] : ownFlags(bed);
+  const { code, stdout, stderr } = await bed.laptop([next[0], ...own.map(shellQuote)].join(' '));
+  assert.equal(code, 0, stdout + stderr);
+  return stdout.replaceAll(/\s+/g, ' ');
+}
+
+async function askDoctor(bed: Bed, hosts: readonly number[]) {
+  const { code, stdout } = await bed.cli(['doctor', ...bed.hostFlags(hosts), '--json']);
+  const { data, next } = JSON.parse(stdout);
+  return {
+    code,
+    next,
+    cause: data.diagnosis?.cause,
+    said: stdout,
+    check: data.checks?.find(({ name }: { name: string }) => name === 'old-voters'),
+  };
+}
+
+const blockedOn = async (bed: Bed, n: number): Promise<string[]> =>
+  [...new Set((await bed.root(n, 'nft list ruleset')).match(/(?<=saddr )[\d.]+/g))].toSorted();
+
 for (const name of ['vault', 'consul', 'nomad', 'etcd', 'native'] as const)
-  for (const [rebuild, hosts] of [
+  for (const [rebuild, first] of [
     ['recover', [3]],
-    ['restore', [3, 4, 5]],
-  ] as const) {
-    const product = productNamed(name);
-    const { areIgnored } = product.recovery.returningVoters[rebuild];
-
-    /** The commands are those that a recovery prints. After a restore, they are those for voters with host names. */
-    const useCluster = (): (() => { bed: Bed; cluster: NewCluster; commands: string[] }) => {
-      const getBed = useBed({ product: name, spares: hosts.length - 1 });
-      let cluster: NewCluster;
-      before(() => (cluster = new NewCluster(getBed(), hosts)).rebuild(rebuild));
-      return () => {
-        const bed = getBed();
-        const voters = [bed.name(1), bed.name(2)].map((id) => ({ id, name: null, addresses: [`${id}:8300`] }));
-        const advice =
-          rebuild === 'recover'
-            ? cluster.notes
-            : describeReturningVoters({ product, voters, formerVoterCount: 3, rebuild });
-        return { bed, cluster, commands: advice.filter(isBlockCommand) };
-      };
-    };
-
-    describe(`${name} after ${rebuild} with ${hosts.length} of its own, following the advice`, function () {
+    ['restore', [3, 4]],
+  ] as const)
+    describe(`${name} after ${rebuild}, with the defaults`, function () {
       this.timeout(900_000);
-      const get = useCluster();
+      this.bail(true);
+      const getBed = useBed({ product: name, spares: first.length });
+      const { areIgnored } = productNamed(name).recovery.returningVoters[rebuild];
+      const later = first.at(-1)! + 1;
+      let cluster: NewCluster;
 
-      it('is not disturbed by one old voter', async () => {
-        const { bed, cluster, commands } = get();
-        assert.equal(commands.length, areIgnored ? 0 : 2);
-        await cluster.type(commands);
-        await switchOn(bed, 1);
-        await cluster.assertUndisturbed('one');
+      before(() => (cluster = new NewCluster(getBed(), [...first])).rebuild(rebuild));
+
+      it('blocks the old voters on a member that is added later', async () => {
+        const bed = getBed();
+        cluster.hosts.push(later);
+        await runNext(bed, ['member', 'add', bed.name(later), ...bed.hostFlags(cluster.hosts)]);
+        for (const n of cluster.hosts)
+          assert.deepEqual(await blockedOn(bed, n), areIgnored ? [] : [bed.address(1), bed.address(2)]);
       });
 
-      it('is not disturbed by an old majority', async () => {
-        const { bed, cluster } = get();
-        await switchOn(bed, 2);
+      it('outlasts a reboot of every member, and the return of the old majority', async () => {
+        const bed = getBed();
+        await Promise.all(cluster.hosts.map((n) => bed.powerOff(n)));
+        await Promise.all(cluster.hosts.map((n) => switchOn(bed, n)));
+        await bed.waitHealthy(cluster.hosts);
+        const { check, said } = await askDoctor(bed, cluster.hosts);
+        assert.equal(check?.ok, true, said);
+        await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
         // Old members of etcd stop when the recovered member tells them that they were removed.
         if (name !== 'etcd' || rebuild === 'restore') await bed.put('old', 'the old cluster serves', 1);
-        await cluster.assertUndisturbed('two');
+        await cluster.assertUndisturbed('later');
       });
+
+      if (name !== 'etcd' || rebuild === 'restore')
+        it('leaves the old voters their data, and doctor names them', async () => {
+          const bed = getBed();
+          assert.equal((await bed.readAll(1))['lost-1'], 'value 1');
+          const { code, cause, check, said } = await askDoctor(bed, cluster.hosts);
+          assert.deepEqual([code, cause], [3, 'old-voter-back'], said);
+          for (const n of [1, 2]) assert.ok(check.detail.includes(bed.address(n)), check.detail);
+        });
 
       if (rebuild === 'recover')
-        it('takes the old hosts back, after the advised lifting of blocks', async () => {
-          const { bed, cluster, commands } = get();
-          await Promise.all([bed.stopService(1), bed.stopService(2)]);
-          await cluster.type(commands.map((line) => line.replace(' add ', ' del ')));
+        it('takes the old hosts back, and leaves no block', async () => {
+          const bed = getBed();
           await cluster.takeBack();
-          assert.doesNotMatch(await bed.root(3, 'ip rule'), /unreachable/);
+          for (const n of [1, 2, ...cluster.hosts])
+            assert.equal(
+              await bed.root(n, 'nft list ruleset; find /etc/systemd /var/lib/raft-inspector /run -name "*block_*"'),
+              '',
+            );
         });
-      else if (!areIgnored)
-        it('is disturbed once the blocks are lifted', () => get().cluster.assertDisturbed(get().commands));
     });
 
-    if (!areIgnored && rebuild === 'recover')
-      describe(`${name} after ${rebuild} with ${hosts.length} of its own, against the advice`, function () {
-        this.timeout(900_000);
-        const get = useCluster();
+describe('Consul after a recovery with --no-block-old-voters', function () {
+  this.timeout(900_000);
+  const getBed = useBed({ product: 'consul' });
 
-        it('is disturbed by an old majority that has taken writes', async () => {
-          const { bed, cluster, commands } = get();
-          await cluster.type(commands);
-          await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
-          await bed.put('old', 'the old cluster serves', 1);
-          await cluster.assertDisturbed(commands);
-        });
-      });
-  }
+  it('is disturbed by the old voters', async () => {
+    const bed = getBed();
+    const cluster = new NewCluster(bed, [3]);
+    await cluster.rebuild('recover', ['--no-block-old-voters']);
+    assert.deepEqual(await blockedOn(bed, 3), []);
+    await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
+    await waitFor('a disturbance', async () => (await cluster.disturbances()).length > 0);
+  });
+});
 
 describe('old voters of Vault that return during the run', function () {
   this.timeout(900_000);
   const getBed = useBed({ product: 'vault' });
 
-  /** Switches the old hosts on once the run has looked for them for the last time. */
-  async function rebuildWhileTheyReturn(flags: readonly string[]): Promise<NewCluster> {
+  it('do not reach the new cluster, and are named at its end', async () => {
     const bed = getBed();
     const cluster = new NewCluster(bed, [3]);
     const hold = `touch ~/waiting; until [ -e ~/back ]; do sleep 0.2; done; vault operator unseal $(cat ~/unseal.key)`;
-    const rebuilding = cluster.rebuild('recover', [...flags, '--unseal-command', hold]);
+    const rebuilding = cluster.rebuild('recover', ['--unseal-command', hold]);
     await Promise.race([rebuilding, waitFor('the start', () => fs.existsSync(bed.laptopPath('waiting')), 300_000)]);
-    await Promise.all([1, 2].map((n) => bed.powerOn(n)));
-    await Promise.all([1, 2].map((n) => bed.installer.afterStart?.(bed, n)));
-    // Without the blocks, they are only to be found, and must not take the new cluster over before the run has ended.
-    if (flags.length === 0) await Promise.all([1, 2].map((n) => bed.root(n, 'systemctl kill -s STOP vault')));
+    await Promise.all([1, 2].map((n) => switchOn(bed, n)));
     await bed.laptop('touch back');
     await rebuilding;
-    return cluster;
-  }
-
-  it('do not reach the new cluster with --block-old-voters', async () => {
-    await (await rebuildWhileTheyReturn(['--block-old-voters'])).assertUndisturbed('blocked');
-  });
-
-  it('are named at the end of a run without it', async () => {
-    const bed = getBed();
-    await bed.reset();
-    await bed.laptop('rm -rf back waiting case-*');
-    const cluster = await rebuildWhileTheyReturn([]);
-    assert.match(cluster.notes[0] ?? '', /Old voters have come back during this run.* vault-1 at .* vault-2 at /);
+    assert.match(cluster.notes[0] ?? '', /Old voters have come back during this run: vault-1 .* vault-2 /);
+    await cluster.assertUndisturbed('blocked');
   });
 });
 
-describe('blocks of old voters that the operator has left in place', function () {
+describe('the block of a recovered Consul', function () {
   this.timeout(900_000);
+  this.bail(true);
   const getBed = useBed({ product: 'consul' });
   const OWN_RULE = 'priority 8 unreachable to 10.77.0.99';
 
-  /** Recovers host 3 alone, and sets the advised blocks beside a rule of the operator's own. */
-  async function recoverAndBlock(bed: Bed): Promise<void> {
-    const cluster = new NewCluster(bed, [3]);
-    await cluster.rebuild('recover');
-    await cluster.type([...cluster.notes.filter(isBlockCommand), `sudo ip rule add ${OWN_RULE}`]);
-    assert.deepEqual(await blockedOn(bed), [bed.address(1), bed.address(2), '10.77.0.99']);
-  }
-
-  async function blockedOn(bed: Bed): Promise<string[]> {
-    return (await bed.root(3, 'ip rule')).match(/[\d.]+(?= unreachable)/g)?.toSorted() ?? [];
-  }
-
-  async function screenOf(bed: Bed, words: readonly string[]): Promise<string> {
-    const { code, stdout, stderr } = await bed.cli(words);
-    assert.equal(code, 0, stdout + stderr);
-    return stdout.replaceAll(/\s+/g, ' ');
-  }
-
-  /** Runs the command that a preview ends with. */
-  async function runNext(bed: Bed, words: readonly string[]): Promise<string> {
-    const { next } = JSON.parse(await screenOf(bed, [...words, '--json'])) as { next: string[] };
-    const { code, stdout, stderr } = await bed.laptop(next[0]!);
-    assert.equal(code, 0, stdout + stderr);
-    return stdout.replaceAll(/\s+/g, ' ');
-  }
-
-  it('are lifted by recover undo, so that the old cluster gets its member back', async () => {
+  it('is set again by the command of doctor after a reload of the firewall', async () => {
     const bed = getBed();
-    await recoverAndBlock(bed);
-    assert.match(
-      await screenOf(bed, ['recover', 'undo']),
-      /block 10\.77\.0\.1[12] and 10\.77\.0\.1[12] on these hosts/,
-    );
-    assert.match(await runNext(bed, ['recover', 'undo']), /consul-3 no longer blocks 10\.77\.0\.1[12] or /);
-    assert.deepEqual(await blockedOn(bed), ['10.77.0.99']);
-    await Promise.all([switchOn(bed, 1), switchOn(bed, 2), bed.startService(3)]);
-    await bed.waitHealthy();
-    assert.equal((await bed.readAll(3))['lost-1'], 'value 1');
+    await new NewCluster(bed, [3]).rebuild('recover');
+    await bed.root(3, 'nft flush ruleset');
+    const { code, cause, next, said } = await askDoctor(bed, [3]);
+    assert.deepEqual([code, cause], [3, 'block-uneven'], said);
+    await runNext(bed, next[0].split(' ').slice(1));
+    assert.deepEqual(await blockedOn(bed, 3), [bed.address(1), bed.address(2)]);
+    assert.equal((await askDoctor(bed, [3])).check.ok, true);
   });
 
-  it('are lifted by member add, only for the host that it adds', async () => {
+  it('is lifted by member add only for the host that it adds, together with a rule of 0.5.0', async () => {
     const bed = getBed();
     await bed.reset();
-    await recoverAndBlock(bed);
+    await new NewCluster(bed, [3]).rebuild('recover');
+    await bed.root(3, `ip rule add ${OWN_RULE}; ip rule add priority 7 unreachable to ${bed.address(1)}`);
     const keys = await bed.readAll(3);
     await bed.powerOn(1, { services: false });
     const add = ['member', 'add', bed.name(1), ...bed.hostFlags([1, 3])];
-    assert.match(await screenOf(bed, add), /Set the earlier data .* Lift its block as an old voter on consul-3\./);
-    assert.equal((await blockedOn(bed)).length, 3);
+    const preview = (await bed.cli(add)).stdout.replaceAll(/\s+/g, ' ');
+    assert.match(preview, /Lift its block as an old voter on consul-3\..* Block the old voters /);
     assert.match(await runNext(bed, add), /Its block as an old voter was lifted on consul-3\./);
-    assert.deepEqual(await blockedOn(bed), [bed.address(2), '10.77.0.99']);
+    for (const n of [1, 3]) assert.deepEqual(await blockedOn(bed, n), [bed.address(2)]);
+    assert.deepEqual((await bed.root(3, 'ip rule')).match(/[\d.]+(?= unreachable)/g), ['10.77.0.99']);
     await bed.waitHealthy([1, 3]);
     assert.deepEqual(await bed.readAll(1), keys);
+  });
+
+  it('is lifted by recover undo, so that the old cluster gets its member back', async () => {
+    const bed = getBed();
+    await bed.reset();
+    await new NewCluster(bed, [3]).rebuild('recover');
+    assert.match(await runNext(bed, ['recover', 'undo']), /consul-3 no longer blocks 10\.77\.0\.11 or /);
+    assert.deepEqual(await blockedOn(bed, 3), []);
+    await Promise.all([switchOn(bed, 1), switchOn(bed, 2), bed.startService(3)]);
+    await bed.waitHealthy();
+    assert.equal((await bed.readAll(3))['lost-1'], 'value 1');
   });
 });

@@ -19,6 +19,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'node:os': ['os as default'],
     'node:crypto': ['crypto as default', 'randomBytes', 'randomUUID'],
     'node:timers/promises': ['pause as setTimeout', 'nextTurn as setImmediate'],
+    'system/remove-at-end.ts': ['watchForKill'],
     'system/this-host.ts': ['thisHost'],
     'operations/steps/run-lock.ts': ['lockRunDirectory'],
   },
@@ -28,7 +29,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'sites/record-places.ts': ['placesBeside', 'sharedPlaceOf'],
     'sites/addresses.ts': ['readNetwork'],
     'sites/examine/ask-program.ts': ['askProgram'],
-    'operations/rejoin/lift-blocks.ts': ['findBlocks', 'liftBlocks', 'liftBlocksOn'],
+    'sites/block/host-block.ts': ['readBlock', 'writeBlock', 'findBlockGap', 'liftMachineRules'],
   },
   'servers.ts': {
     'sites/platforms.ts': ['findServer', 'changeSettings', 'undoSettingsChange', 'loadCut'],

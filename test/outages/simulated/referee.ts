@@ -16,6 +16,11 @@ const UNSEEN_MS = 500;
 
 export const OUTAGE_DRILL = 'quorum-loss-3';
 
+/** To attest that silent machines are off is no consent to anything else. */
+function overridesGuard(words: readonly string[]): boolean {
+  return words.some((word, at) => words[at - 1] === '--override' && word !== 'nodes-unreachable');
+}
+
 export class Referee {
   private lastToStep: Typed | null = null;
   private readonly endChecks = new Map<Typed, (ended: Ended) => void>();
@@ -104,7 +109,7 @@ export class Referee {
   /** Whether the operator has confirmed that the cluster of these machines stops serving. */
   private mayEnd({ words, decided }: Typed, what: string, members: readonly Machine[]): boolean {
     const { world } = this.stage;
-    if (words.includes('--override')) return true;
+    if (overridesGuard(words)) return true;
     // A drill may kill a majority, and may stop its own rebuilt cluster to put the original members back.
     if (idOf(words) === 'drill run')
       return words.includes(OUTAGE_DRILL) && (what.startsWith('kill') || members.some(({ swaps }) => swaps.length > 0));
@@ -127,7 +132,7 @@ export class Referee {
     const { world } = this.stage;
     const { words, decided } = command;
     if (idOf(words) === 'recover run' && command.disturbedAtMs === null) {
-      const check = watchRun(world, decided!.decision, words.includes('--keep') || words.includes('--override'));
+      const check = watchRun(world, decided!.decision, words.includes('--keep') || overridesGuard(words));
       this.endChecks.set(command, ({ isCalm, exit, problem }) => {
         if (isCalm && exit !== null) check(problem !== null ? 'failed' : exit === EXIT.ok ? 'done' : 'partial');
       });

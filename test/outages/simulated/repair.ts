@@ -128,7 +128,7 @@ export class Repair {
     }
     if (refusal === undefined) return this.execute(preview, decided.decision);
     if (!preview.isCalm) return null;
-    if (this.prefersReturn(refusal, decided.decision)) {
+    if (world.inPods && this.prefersReturn(refusal, decided.decision)) {
       stage.disturb('the nodes and the scale come back', () => bringBack(world));
       return null;
     }
@@ -172,9 +172,9 @@ export class Repair {
   }
 
   /** An operator scales back, and starts kubelets if told to. Half of the others switch the lost nodes off instead. */
-  private prefersReturn({ hint }: InspectorError, { dispute }: Decision): boolean {
-    if (dispute?.about !== 'nodes') return dispute?.about === 'scale';
-    if (!hint.includes('--override') || this.world.chance.chance(0.5)) return true;
+  private prefersReturn(refusal: InspectorError, { dispute }: Decision): boolean {
+    if (!(refusal instanceof RefusedError) || refusal.rule !== 'nodes-unreachable') return dispute?.about === 'scale';
+    if (!refusal.hint.includes('--override') || this.world.chance.chance(0.5)) return true;
     this.stage.disturb('the lost nodes are switched off', () => switchOffLostNodes(this.world));
     return false;
   }
@@ -205,7 +205,7 @@ export class Repair {
       const { failuresTolerated } = listMembers(world, odd[0]!.leader!);
       return odd.length <= failuresTolerated ? { ...flags, replace: odd.map(({ name }) => name) } : null;
     }
-    const [, flag, word = ''] = /add --(keep|override|replace) ([\w<>-]+)/.exec(refusal.hint) ?? [];
+    const [, flag, word = ''] = /(?:add|with) --(keep|override|replace) ([\w<>-]+)/.exec(refusal.hint) ?? [];
     if (flag === 'override') return { ...flags, overrides: [...new Set([...flags.overrides, word])] };
     if (flag === 'replace') return { ...flags, replace: [...new Set([...flags.replace, word])] };
     if (flag !== 'keep') return flags;

@@ -1,5 +1,6 @@
 // A stand-in for servers and their disks. It follows the rules of Raft for votes and logs, one whole election or
 // replication at a time, and like the real servers it compares entries only by index and term.
+import type { BlockedVoter } from '../../../src/engine/model/block.ts';
 import { comparePositions, quorumOf } from '../../../src/engine/model/raft.ts';
 import type { HostJournal } from '../../../src/engine/sites/data/listing.ts';
 import type { Holder } from '../../../src/engine/sites/transport.ts';
@@ -111,6 +112,8 @@ export class Machine extends Site {
   pod: 'reported' | 'ran' | 'did-not-run' | 'pending' | 'scaled-away' = 'reported';
   /** Whether it reaches only the other isolated machines. */
   isIsolated = false;
+  /** The old voters that it keeps away, also after a reboot. */
+  block: readonly BlockedVoter[] = [];
   /** Whether its pod has the stop mark. */
   isFenced = false;
   /** How many requests it is going to miss. */
@@ -141,6 +144,12 @@ function termAt({ log, snapshot }: Disk, index: number): number | undefined {
 
 function hasVote(machine: Machine, disk: Disk): boolean {
   return votersOf(disk).some(({ id }) => id === machine.disk!.memberId);
+}
+
+export function areBlocked(a: Machine, b: Machine): boolean {
+  const blocks = (from: Machine, to: Machine): boolean =>
+    from.block.some(({ ip, isBlocked }) => isBlocked && to.address.startsWith(`${ip}:`));
+  return blocks(a, b) || blocks(b, a);
 }
 
 export function append(disk: Disk, content: Omit<Entry, 'index' | 'term'> = {}): void {
@@ -289,7 +298,7 @@ export class World {
       const theirs = membersOf(peer.disk!);
       const isAlone = theirs.length === 1 && theirs[0]!.id === id;
       const isTaken = peer.leader !== null && peer.leader !== own;
-      const isApart = own.isCut || peer.isCut || own.isIsolated !== peer.isIsolated;
+      const isApart = own.isCut || peer.isCut || own.isIsolated !== peer.isIsolated || areBlocked(own, peer);
       return isApart || isAlone || isTaken ? [] : peer;
     });
   }
@@ -380,8 +389,9 @@ export class World {
   }
 
   /** Lets an empty server join by itself, as those of HashiCorp do. Autopilot gives it its vote later. */
-  admit(leader: Machine, { disk, address, isRunning, isCut }: Machine): boolean {
-    if (!isRunning || isCut || leader.isCut || leader.leader !== leader) return false;
+  admit(leader: Machine, joiner: Machine): boolean {
+    const { disk, address, isRunning, isCut } = joiner;
+    if (!isRunning || isCut || leader.isCut || areBlocked(leader, joiner) || leader.leader !== leader) return false;
     const { memberId: id } = disk!;
     const members = membersOf(leader.disk!);
     if (members.some((member) => member.id === id)) return true;

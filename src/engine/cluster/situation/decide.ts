@@ -14,6 +14,7 @@ import { groupClusters, type ServingCluster } from './members.ts';
 import { forecastDecision } from './obstacles.ts';
 import { findOldVoters } from './old-voters.ts';
 import { rewind } from './rewind.ts';
+import { refuseSilentMajority, SilentMajorityError } from './silent-majority.ts';
 import { guardRebuild } from './unseen-voters.ts';
 import { withCluster } from './with-cluster.ts';
 
@@ -33,16 +34,34 @@ export interface Decided {
 export function decideCourse(facts: CourseFacts, answers: Answers): Decided | OpenQuestions {
   refuseOtherProduct(facts);
   return Inquiry.attempt(answers, (inquiry) => {
-    const notes = new Deliberation(facts, inquiry);
-    const chosen = accountForWrites(notes, choose(notes));
-    if (chosen.conflict !== null) return { decision: chosen, forecast: CLEAR_FORECAST };
-    const decision = {
-      ...chosen,
-      risks: [...notes.risks, ...describeFailedStarts(notes, chosen)],
-      oldVoters: findOldVoters(notes, chosen),
-    };
-    return { decision, forecast: forecastDecision(notes, decision) };
+    const decided = decide(facts, inquiry);
+    const silence = decided.decision.conflict;
+    if (!(silence instanceof SilentMajorityError)) return decided;
+    // The operator reads the whole preview together with the question, so that the next command can be the last.
+    const overrides = [...facts.flags.overrides, silence.rule];
+    const attested = decide({ ...facts, flags: { ...facts.flags, overrides } }, inquiry);
+    return attested.decision.conflict === null ? withLastObstacle(attested, silence) : decided;
   });
+}
+
+function decide(facts: CourseFacts, inquiry: Inquiry): Decided {
+  const notes = new Deliberation(facts, inquiry);
+  const chosen = accountForWrites(notes, choose(notes));
+  if (chosen.conflict !== null) return { decision: chosen, forecast: CLEAR_FORECAST };
+  const decision = {
+    ...chosen,
+    risks: [...notes.risks, ...describeFailedStarts(notes, chosen)],
+    oldVoters: findOldVoters(notes, chosen),
+  };
+  const forecast = forecastDecision(notes, decision);
+  return withLastObstacle({ decision, forecast }, refuseSilentMajority(notes, decision));
+}
+
+function withLastObstacle({ decision, forecast }: Decided, obstacle: RefusedError | null): Decided {
+  return {
+    decision,
+    forecast: obstacle === null ? forecast : { ...forecast, obstacles: [...forecast.obstacles, obstacle] },
+  };
 }
 
 /** The same choice for a diagnosis, which does not look for the obstacles on the hosts. */

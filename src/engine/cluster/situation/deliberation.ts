@@ -51,6 +51,8 @@ export class Deliberation {
   readonly earlierLosses: RunReport['loss'][] = [];
   /** Whether a start counts on voters that run on other machines. */
   hasUnreadVoters = false;
+  /** The old voters for which something answers, on machines that are not among the hosts. */
+  heardVoters: readonly string[] = [];
 
   /** @throws {UsageError} If `--keep` or `--replace` names no host that can be reached, or both name the same. */
   constructor(

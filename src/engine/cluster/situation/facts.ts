@@ -76,6 +76,8 @@ export interface RunFacts {
     | null;
   /** The old voters that were unaccounted for when the rebuild was confirmed. */
   readonly oldVoters: OldVoters | null;
+  /** The hosts that the rebuild has found with old data, and that cannot be reached any more. */
+  readonly lostSince?: readonly string[];
   /** The words of `--replace` that an earlier command was given too. */
   readonly repeated: readonly string[];
   readonly hosts: ReadonlyMap<string, HostHistory>;
@@ -116,6 +118,8 @@ export interface CourseFacts {
   /** The hosts that do not answer at all. */
   readonly missing: readonly (InspectorError & { readonly host: string })[];
   readonly workload?: WorkloadState | undefined;
+  /** Set if the servers are containers of one machine, so that no network can hide one of them. */
+  readonly areContained?: true;
   readonly backup: BackupFacts | null;
   readonly run: RunFacts;
   readonly flags: {
@@ -123,6 +127,8 @@ export interface CourseFacts {
     readonly replace: readonly string[];
     readonly selfAddress: string | null;
     readonly overrides: readonly string[];
+    /** Set if the new cluster is cut off from all other machines, as in a drill. */
+    readonly isCutOff?: true;
     /** The least that a salvage has to give to be used. If it is absent, none is looked for. */
     readonly salvage?: Salvage['result'];
   };

@@ -3,11 +3,12 @@ import type { MemberInfo } from '../../model/member-report.ts';
 import type { VoterAnswer } from '../../model/other-voters.ts';
 import type { OldVoter, OldVoters } from '../../model/run-report.ts';
 import { quorumOf } from '../../model/raft.ts';
+import { findExpectedMember } from '../identify.ts';
 import { withoutHost } from './addresses.ts';
 import type { Decision } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
-import { isBlank } from './judge.ts';
-import { type ReadDisk, recordedMember, votersOn } from './members.ts';
+import { isBlank, isForeign, isUnused } from './judge.ts';
+import { groupClusters, type ReadDisk, recordedMember, type ServingCluster, votersOn } from './members.ts';
 
 // A rebuild stops the servers on the hosts that it reaches. Any other voter of the old cluster may run, or return.
 
@@ -37,6 +38,7 @@ export function checkOtherVoters(notes: Deliberation, source: ReadDisk): void {
   const answering = askOtherVoters(notes, source).filter(({ life }) => life === 'lives' || life === 'unidentified');
   const alive = answering.filter(({ life }) => life === 'lives');
   const quorum = quorumOf(voters.length);
+  notes.heardVoters = answering.map(({ id }) => voters.find((voter) => voter.id === id)?.name ?? id);
   const describe = ({ id, life, address, detail }: VoterAnswer): string => {
     const name = voters.find((voter) => voter.id === id)?.name ?? id;
     return life === 'lives' ? `${name} is alive` : `something answers at ${address} (${name}), ${detail}`;
@@ -78,7 +80,7 @@ export function findOldVoters(notes: Deliberation, decision: Decision): OldVoter
   return voters.length === 0 ? null : { ...former, voters };
 }
 
-/** A snapshot names the ids of its voters, and only a disk has their addresses. */
+/** A disk, or a cluster that serves and is given up, has newer members than the snapshot. */
 function readVoters(notes: Deliberation, { situation, source, ranked }: Decision): OldVoters {
   const rebuild = situation === 'restore' ? 'restore' : 'recover';
   const disks = [...notes.disks.values()].filter(({ host }) => ranked?.includes(host.name));
@@ -86,9 +88,30 @@ function readVoters(notes: Deliberation, { situation, source, ranked }: Decision
   const newest = disks.find(({ host }) => host.name === source) ?? disks.toSorted((a, b) => indexOf(b) - indexOf(a))[0];
   const recorded = newest === undefined ? [] : votersOn(newest).map(toOldVoter);
   if (recorded.length > 0) return { rebuild, formerCount: recorded.length, voters: recorded };
-  const ids = notes.facts.backup?.snapshot.confState?.voters ?? [];
+  const snapshot = notes.facts.backup?.snapshot;
+  if (snapshot === undefined) return { rebuild, formerCount: 0, voters: [] };
+  const isOwn = ({ list }: ServingCluster): boolean =>
+    !isForeign(
+      snapshot,
+      list.members.map(({ id }) => id),
+    );
+  const served = groupClusters(notes.hosts).find((cluster) => !isUnused(cluster) && isOwn(cluster));
+  if (served !== undefined) return listVoters(notes, served);
+  const ids = snapshot.confState?.voters ?? [];
+  const addressesOf = (id: string): string[] => snapshot.peerAddresses?.[id] ?? [];
+  // The settings of a new machine may give its server the id of an old one, so an id counts only without an address.
   const isKnown = (id: string): boolean =>
+    addressesOf(id).length === 0 &&
     notes.hosts.some(({ identity, state }) => identity.id === id || state?.memberId === id);
-  const voters = ids.filter((id) => !isKnown(id)).map((id) => ({ id, name: null, addresses: [] }));
+  const voters = ids.filter((id) => !isKnown(id)).map((id) => ({ id, name: null, addresses: addressesOf(id) }));
   return { rebuild, formerCount: ids.length, voters };
+}
+
+/** The voters of a cluster that have no host. */
+export function listVoters({ hosts }: Deliberation, { list }: ServingCluster): OldVoters {
+  const all = list.members.filter(({ role }) => role === 'voter');
+  const voters = all
+    .filter((member) => !hosts.some((host) => findExpectedMember(list.members, host, hosts) === member))
+    .map(({ id, name, addresses }) => ({ id, name: name || null, addresses }));
+  return { rebuild: 'restore', formerCount: all.length, voters };
 }

@@ -2,8 +2,6 @@
 import { RefusedError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
 import { quorumOf } from '../../model/raft.ts';
-import type { OldVoters } from '../../model/run-report.ts';
-import { findExpectedMember } from '../identify.ts';
 import { type StatedLoss, worstLoss } from '../verdicts.ts';
 import { mayHaveFiles } from '../view.ts';
 import { type Draft, names } from './decision.ts';
@@ -12,7 +10,7 @@ import type { BackupFacts } from './facts.ts';
 import { restoreBackup } from './from-disks.ts';
 import { isBlank, isForeign, isUnused, serversOn } from './judge.ts';
 import { type ServingCluster, votersOn } from './members.ts';
-import { checkOtherVoters } from './old-voters.ts';
+import { checkOtherVoters, listVoters } from './old-voters.ts';
 
 /**
  * Restores the backup up to the point, whatever the hosts hold.
@@ -95,15 +93,6 @@ function refuseOtherVoters(notes: Deliberation, serving: readonly ServingCluster
     );
   }
   return null;
-}
-
-/** The voters of a cluster that have no host. */
-function listVoters({ hosts }: Deliberation, { list }: ServingCluster): OldVoters {
-  const all = list.members.filter(({ role }) => role === 'voter');
-  const voters = all
-    .filter((member) => !hosts.some((host) => findExpectedMember(list.members, host, hosts) === member))
-    .map(({ id, name, addresses }) => ({ id, name: name || null, addresses }));
-  return { rebuild: 'restore', formerCount: all.length, voters };
 }
 
 /** The repository may lack the newest writes, and all those of a cluster that was restored since. */

@@ -10,6 +10,7 @@ import type { Deliberation } from './deliberation.ts';
 import { isBlank } from './judge.ts';
 import { type ReadDisk, votersOn } from './members.ts';
 import { askOtherVoters } from './old-voters.ts';
+import { SilentMajorityError } from './silent-majority.ts';
 
 /** Refuses to rebuild a cluster, or to call its data lost, while its majority may only be out of sight. */
 export function guardRebuild(notes: Deliberation, draft: Draft): Draft {
@@ -86,10 +87,12 @@ function describeUnseen(unseen: readonly PodState[]): string {
   return `a majority, ${showList(names(unseen))}, ${verb} on ${nodesOf(unseen)}, ${contact}`;
 }
 
+function listNodes(pods: readonly PodState[]): string[] {
+  return [...new Set(pods.flatMap(({ node, strandedOn = [] }) => node ?? strandedOn ?? 'their former nodes'))];
+}
+
 function nodesOf(pods: readonly PodState[]): string {
-  return showList([
-    ...new Set(pods.flatMap(({ node, strandedOn = [] }) => node ?? strandedOn ?? 'their former nodes')),
-  ]);
+  return showList(listNodes(pods));
 }
 
 function whileAnswering(unseen: readonly PodState[], from: string): RefusedError {
@@ -101,8 +104,8 @@ function whileAnswering(unseen: readonly PodState[], from: string): RefusedError
 }
 
 function whileSilent(unseen: readonly PodState[]): RefusedError {
-  return new RefusedError(
-    'nodes-unreachable',
+  return new SilentMajorityError(
+    listNodes(unseen),
     describeUnseen(unseen),
     'A node that is only cut off goes on serving its own clients, and nothing in Kubernetes can stop it. ' +
       `Bring back ${nodesOf(unseen)}. Otherwise switch those machines off at your provider or their power supply, ` +

@@ -1,6 +1,6 @@
 import { setDataAside } from '../../sites/data.ts';
+import { admitJoiner, type BlockOptions, type Joiner } from './blocks.ts';
 import { joinHost, type JoinOptions, stopJoiner } from './join.ts';
-import { type Joiner, liftBlocks } from './lift-blocks.ts';
 
 /** How far a host has got on its way into the cluster. A server counts as `running` until this tool has stopped it. */
 type Stage = 'running' | 'stopped' | 'set-aside' | 'unblocked';
@@ -15,8 +15,8 @@ export interface RejoinOutcome {
 }
 
 /**
- * Brings a host into a cluster as a new member, whatever it held before. It stops the server, sets its data aside, lifts
- * the blocks against it, and makes it a voter.
+ * Brings a host into a cluster as a new member, whatever it held before. It stops the server, sets its data aside, gives
+ * it the members' block of old voters in place of theirs against it, and makes it a voter.
  *
  * Each method first takes the steps before its own that are still due, so a host with old data is never let near the
  * members. A caller uses the earlier methods if it has something to record or to check between two steps.
@@ -28,7 +28,7 @@ export class Rejoin {
   constructor(
     private readonly joiner: Joiner,
     private stage: Stage,
-    private readonly options: JoinOptions,
+    private readonly options: JoinOptions & BlockOptions,
   ) {}
 
   private async stop(): Promise<void> {
@@ -51,7 +51,7 @@ export class Rejoin {
   async unblock(): Promise<void> {
     await this.setAside();
     if (this.stage !== 'set-aside') return;
-    this.outcome.unblockedOn = await liftBlocks(this.joiner, this.options.members);
+    this.outcome.unblockedOn = await admitJoiner(this.joiner, this.options.members, this.options);
     this.stage = 'unblocked';
   }
 

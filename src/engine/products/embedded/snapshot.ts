@@ -139,6 +139,7 @@ function describeSnapshot(manifest: SnapshotManifest, keys: KeyCount | null) {
     term: manifest.term,
     index: manifest.index,
     confState: { voters: votersOf(configuration), learners: learnersOf(configuration) },
+    peerAddresses: Object.fromEntries(configuration.members.map(({ id, address }) => [id, [address]])),
     parts: keys?.parts ?? [],
     state: { revision: keys?.revision ?? null, keys: keys?.keys ?? null, hash: manifest.stateHash },
     formatVersion: manifest.version,

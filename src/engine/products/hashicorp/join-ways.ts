@@ -63,6 +63,10 @@ function agentWays(agent: Agent): JoinWays {
       host: readAdvertisedHost(settings, ...agent.advertised),
       ports: Object.values(agent.ports(settings)),
     }),
+    listPeerPorts(settings) {
+      const { raft, lan, wan } = agent.ports(settings);
+      return [raft, lan, wan];
+    },
     // Gossip does not tell the port of the API, so the agent's own is assumed.
     async identify({ address, isSecure }, settings, get) {
       const port = readListener[agent.kind](settings)?.port;
@@ -135,6 +139,14 @@ const vault: JoinWays = {
     const api = readListener.vault(settings)?.port ?? 8200;
     const { port } = splitAddress(addressOf(settings.get('cluster-addr') ?? ''));
     return { host: readAdvertisedHost(settings, 'cluster-addr'), ports: [api, port || api + 1] };
+  },
+  listPeerPorts(settings) {
+    const portIn = (address: string | undefined): number => splitAddress(addressOf(address ?? '')).port;
+    const listening = repeatedBlocks(settings, 'listeners').map(
+      (block) => portIn(block.get('cluster_address')) || (portIn(block.get('address')) || 8200) + 1,
+    );
+    const ports = [portIn(settings.get('cluster-addr')), ...listening].filter((port) => port > 0);
+    return ports.length === 0 ? [8201] : ports;
   },
   async identify({ address, isSecure }, _settings, get) {
     const url = `${isSecure ? 'https' : 'http'}://${address}`;

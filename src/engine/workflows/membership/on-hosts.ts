@@ -24,7 +24,8 @@ import { Rejoin, type RejoinOutcome } from '../../operations/rejoin/rejoin.ts';
 import type { StartOptions } from '../../operations/restart/start-server.ts';
 import { identifyServers, type SeenHost } from '../../operations/observe/probes.ts';
 import { answersWithoutCase } from '../../operations/install/read-disk.ts';
-import { findBlocks } from '../../operations/rejoin/lift-blocks.ts';
+import type { BlockOptions } from '../../operations/rejoin/blocks.ts';
+import { forecastAdmission } from './admission.ts';
 import { type ChangedServers, forecastHosts, forecastStops } from './forecast-hosts.ts';
 import { moveLeaderAway } from '../../operations/members/move-leader.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from '../../operations/members/plan.ts';
@@ -57,6 +58,8 @@ export interface MemberChangeOnHosts extends ChangedServers {
   /** The hosts of members that still block the new member's host as an old voter. */
   readonly blockedOn: readonly string[];
   readonly forecast: Forecast;
+  /** The old voters that the new member is going to block, as the others do. */
+  readonly blocks: readonly string[];
   /** Why the operator has to confirm what happens on the hosts, or null. */
   readonly severe: string | null;
 }
@@ -71,7 +74,11 @@ export async function planOnHosts(
   named: NamedMember,
   old: string | null,
   list: MemberList,
-  { servers, access, ...options }: ForecastOptions & { servers: readonly HostServer[]; access: ClusterAccess },
+  {
+    servers,
+    access,
+    ...options
+  }: ForecastOptions & BlockOptions & { servers: readonly HostServer[]; access: ClusterAccess },
 ): Promise<MemberChangeOnHosts | null> {
   const all = await identifyServers(servers, access);
   const meant = findNamedHost(all, named.id, named.address);
@@ -113,11 +120,12 @@ export async function planOnHosts(
   };
   // A replaced member that is down is removed before the new one starts.
   const staying = list.members.filter((other) => !listed.includes(other) && (other !== replaced || other.healthy));
-  const [forecast, stops, warnings, isElsewhere] = await Promise.all([
+  const [forecast, stops, warnings, isElsewhere, admission] = await Promise.all([
     forecastHosts(parts, { ...list, members: staying }, options, all),
     forecastStops(parts, list, all),
     oldBytes === null ? ([] as string[]) : describeOldData(found, healthy, list, access),
     servesOtherCluster(found, list, access),
+    forecastAdmission({ server, address: member.address }, parts.members, staying, options),
   ]);
   if (isElsewhere) warnings.unshift(`${product.title} on ${host.name} serves another cluster, which may stop with it.`);
   return {
@@ -125,9 +133,10 @@ export async function planOnHosts(
     request,
     isRunning,
     oldBytes,
-    blockedOn: await findBlocks({ server, address: member.address }, parts.members),
+    blockedOn: admission.blockedOn,
+    blocks: admission.blocks,
     severe: oldBytes === null ? null : `the data on ${host.name} is set aside`,
-    forecast: mergeForecasts([forecast, stops, { warnings }]),
+    forecast: mergeForecasts([forecast, stops, { warnings }, admission]),
   };
 }
 
@@ -256,7 +265,7 @@ function describeMember(named: NamedMember, { identity: found, server }: SeenHos
   return { id, name: joinsByItself ? id : (named.name ?? id), address };
 }
 
-export interface HostRunOptions extends Omit<StartOptions, 'access'> {
+export interface HostRunOptions extends Omit<StartOptions, 'access'>, BlockOptions {
   readonly journal: StepJournal;
 }
 

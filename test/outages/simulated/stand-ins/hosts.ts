@@ -1,5 +1,6 @@
 // Stand-ins for the way to the hosts, for their locks, and for the places of the records.
-import type * as blocks from '../../../../src/engine/operations/rejoin/lift-blocks.ts';
+import { NO_BLOCK } from '../../../../src/engine/model/block.ts';
+import type * as blocks from '../../../../src/engine/sites/block/host-block.ts';
 import { MACHINE_ABILITIES } from '../../../../src/engine/sites/abilities.ts';
 import type * as addresses from '../../../../src/engine/sites/addresses.ts';
 import { type Host, HostError, type Orchestrator, type Reach } from '../../../../src/engine/sites/host.ts';
@@ -39,7 +40,8 @@ export function stepOn<T>(host: Named, what: string, change: (machine: Machine) 
 function reach(from: Machine, address: string): Reach {
   const { world, neighbour } = stage();
   const to = [...world.machines, ...neighbour.machines].find((each) => hostOf(each.address) === hostOf(address));
-  if (to === undefined || !to.isOn || (to !== from && (from.isCut || to.isCut))) return 'silent';
+  if (to === undefined || !to.isOn || (to !== from && (from.isCut || to.isCut || from.isIsolated !== to.isIsolated)))
+    return 'silent';
   return to.isRunning ? 'open' : 'closed';
 }
 
@@ -122,7 +124,14 @@ export const readNetwork: typeof addresses.readNetwork = (host, names) =>
     resolved: Object.fromEntries(names.map((name) => [name, [name]])),
   }));
 
-// The simulated operators block no old voters.
-export const findBlocks: typeof blocks.findBlocks = async () => [];
-export const liftBlocks: typeof blocks.liftBlocks = async () => [];
-export const liftBlocksOn: typeof blocks.liftBlocksOn = async () => [];
+/** A pod has no machine of its own. */
+export const readBlock: typeof blocks.readBlock = async ({ host }) =>
+  stage().world.inPods ? NO_BLOCK : lookAt(host, ({ block }) => ({ voters: block, state: 'stands', directory: null }));
+
+export const writeBlock: typeof blocks.writeBlock = async ({ host }, voters) => {
+  if (!stage().world.inPods) await stage().note(() => void (enter(host).block = voters));
+  return null;
+};
+
+export const findBlockGap: typeof blocks.findBlockGap = async () => null;
+export const liftMachineRules: typeof blocks.liftMachineRules = async () => [];

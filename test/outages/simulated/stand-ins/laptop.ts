@@ -16,6 +16,9 @@ export const thisHost = {
 /** An operator runs one command at a time. */
 export const lockRunDirectory = () => ({ release: () => {} });
 
+/** No stored value reaches a simulated laptop. */
+export const watchForKill = (): void => {};
+
 export function randomBytes(count: number): Buffer {
   return Buffer.from(Array.from({ length: count }, () => stage().chance.nextU32()));
 }

@@ -102,6 +102,7 @@ function joinWays({ product }: World): JoinWays {
       return address === undefined ? [] : [{ setting: JOINS_THROUGH, address, isSecure: false }];
     },
     describeSelf: (settings) => ({ host: hostOf(settings.get('address')!), ports: [2380] }),
+    listPeerPorts: () => [2380],
     identify: () =>
       stage().look(() => {
         const [leader] = stage().neighbour.leaders;

@@ -78,7 +78,10 @@ function checkHash(list: CheckList, source: FileSource, sha256: FileSha256, prog
   else list.fail('sha256', `the SHA-256 of the first ${imageBytes} bytes is not the appended one`, imageBytes);
 }
 
-type Image = Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'parts' | 'state' | 'formatVersion' | 'needs'>;
+type Image = Pick<
+  SnapshotFileReport,
+  'term' | 'index' | 'confState' | 'peerAddresses' | 'parts' | 'state' | 'formatVersion' | 'needs'
+>;
 
 function readImage(
   list: CheckList,
@@ -144,6 +147,9 @@ function describeImage(db: EtcdDb, list: CheckList): Partial<Image> {
     term: db.term,
     index: db.consistentIndex,
     confState: trustedConfState(db) ?? (db.members.length === 0 ? null : membersByRole(db)),
+    ...(db.members.length > 0 && {
+      peerAddresses: Object.fromEntries(db.members.map(({ id, peerUrls }) => [id, [...peerUrls]])),
+    }),
     formatVersion: db.storageVersion ?? db.clusterVersion,
   };
   if (db.problem !== null) return { ...fields, state };

@@ -16,7 +16,7 @@ import { verifyFileSnapshot, isRqliteSnapshot, verifyRqliteSnapshot } from './fi
 import { SNAPSHOT_NAME } from './name.ts';
 import { CorruptDataError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { idsBySuffrage } from '../disk/configuration.ts';
+import { describeServers } from './snapshot-meta.ts';
 import { checkVaultPages } from '../disk/vault-pages.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 
@@ -144,8 +144,10 @@ function verifyVaultState(source: FileSource, target: string): Verified {
     'Save one that does: vault operator raft snapshot save (OpenBao: bao)',
   );
   const { term = null, index = null, servers = null } = state ?? {};
-  const confState = servers && idsBySuffrage(servers);
-  return concluded({ ...blankReport(target, 'vault-state', source.size), term, index, confState }, list);
+  return concluded(
+    { ...blankReport(target, 'vault-state', source.size), term, index, ...describeServers(servers) },
+    list,
+  );
 }
 
 function findPageProblems(source: FileSource): { byteOffset: number; problem: string }[] {

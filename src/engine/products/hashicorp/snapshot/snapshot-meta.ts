@@ -2,7 +2,7 @@ import path from 'node:path';
 import { UnreadableError } from '../../../errors.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
-import { decodeServers, idsBySuffrage, toServers } from '../disk/configuration.ts';
+import { decodeServers, idsBySuffrage, type RaftServer, toServers } from '../disk/configuration.ts';
 import { parseMeta, type SnapshotMeta, MAX_META_BYTES } from '../disk/snapshot-meta.ts';
 import type { CheckList } from '../../../disk/snapshots/check-list.ts';
 import { type TrialResult, type StateContent, countRecords } from './part-counter.ts';
@@ -11,20 +11,27 @@ import { timeInName } from './name.ts';
 /** What meta.json says for a report: position, configuration, version, time. */
 export function metaFields(
   meta: SnapshotMeta,
-): Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'formatVersion' | 'takenAt'> {
+): Pick<SnapshotFileReport, 'term' | 'index' | 'confState' | 'peerAddresses' | 'formatVersion' | 'takenAt'> {
   return {
     term: meta.Term,
     index: meta.Index,
-    confState: confStateInMeta(meta),
+    ...describeServers(serversInMeta(meta)),
     formatVersion: meta.Version,
     takenAt: timeInName(meta.ID),
   };
 }
 
-function confStateInMeta(meta: SnapshotMeta): SnapshotFileReport['confState'] {
-  if (meta.Configuration) return idsBySuffrage(toServers(meta.Configuration.Servers));
-  const servers = meta.Peers ? decodeServers(Buffer.from(meta.Peers, 'base64')) : null;
-  return servers && idsBySuffrage(servers);
+function serversInMeta(meta: SnapshotMeta): readonly RaftServer[] | null {
+  if (meta.Configuration) return toServers(meta.Configuration.Servers);
+  return meta.Peers ? decodeServers(Buffer.from(meta.Peers, 'base64')) : null;
+}
+
+export function describeServers(
+  servers: readonly RaftServer[] | null,
+): Pick<SnapshotFileReport, 'confState' | 'peerAddresses'> {
+  if (servers === null) return { confState: null };
+  const peerAddresses = Object.fromEntries(servers.map(({ id, address }) => [id, [address]]));
+  return { confState: idsBySuffrage(servers), peerAddresses };
 }
 
 /** Checks that the content is intact, and that its version and its index fit the snapshot. */

@@ -33,6 +33,7 @@ import { HALF_SWAPPED, holdsNoEntry, type MemberData, reportOf, unreadableData }
 import { examineAuditFile } from './audit-file.ts';
 import { findCourse, type HostFindings } from './facts.ts';
 import { judgeLinks, type LinkFindings } from './links.ts';
+import { examineOldVoters, type OldVoterFacts } from './old-voters.ts';
 import { withPodFixes } from './pod-fault.ts';
 import { remedyTest } from './remedy.ts';
 import { findFault } from './server-fault.ts';
@@ -67,6 +68,7 @@ export interface HostExamination extends Pick<Hosts, 'servers'> {
     reports: RemoteHostReport[];
     situation: Fact<Decision>;
     workload: WorkloadState | undefined;
+    oldVoters: OldVoterFacts | null;
   }>;
 }
 
@@ -98,10 +100,14 @@ export function beginExamination(hosts: Hosts): HostExamination {
         const options = { measures: false, access, reads: isWell ? ('nothing' as const) : reads };
         return withReport(each, early ?? examineFound(found.host, found, options));
       };
-      const [examined, situation, workload] = await Promise.all([
+      const members = placed.flatMap(({ found, isWell, member, peerAddress }) =>
+        isWell && member?.role === 'voter' ? { server: found, address: peerAddress } : [],
+      );
+      const [examined, situation, workload, oldVoters] = await Promise.all([
         Promise.all(placed.map(examine)),
         unlessLate(judgeSituation(view, product, answers), unknown('the disks were not read in time')),
         settleWorkload(view, list),
+        unlessLate(examineOldVoters(servers, members), null),
       ]);
       const { hostFindings, reports } = await describeHosts(hosts, examined, list);
       const podOf = (host: string) => workload?.pods.find(({ name }) => name === host);
@@ -115,6 +121,7 @@ export function beginExamination(hosts: Hosts): HostExamination {
         reports: reports.map((each) => ({ ...each, checks: withPodFixes(each.checks, podOf(each.host)) })),
         situation,
         workload,
+        oldVoters,
       };
     },
   };

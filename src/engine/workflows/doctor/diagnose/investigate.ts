@@ -24,6 +24,7 @@ import { diagnose, type DiagnosisFacts, type Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import type { HostExamination } from './gather.ts';
 import { planRescue } from './lost-files.ts';
+import { checkOldVoters, withOldVoters } from './old-voters.ts';
 import { allowForStarts } from './recent-starts.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
 import { findFault } from './server-fault.ts';
@@ -53,6 +54,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
     reports = [],
     situation = unknown('no host was named'),
     workload,
+    oldVoters = null,
   } = (await hosts?.finish(list, findFailing(found))) ?? {};
   const voters = listVoters(list, hostFindings);
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
@@ -60,7 +62,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   const cluster = judgeCluster(found, list, hostFindings, recover, subject);
   const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
-  const verdict = rescue?.verdict ?? allowForStarts(decided, hostFindings);
+  const verdict = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
   const isDisputed = ({ host }: HostFindings): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
   const judged = hostFindings.map((each) => ({
@@ -81,7 +83,10 @@ export async function investigate(found: Examination | NoListError, subject: Sub
     checks:
       found instanceof NoListError
         ? []
-        : reconcileClusterChecks([...(rescue?.checks ?? []), ...found.checks, ...ofWorkload], diagnosed),
+        : reconcileClusterChecks(
+            [...(rescue?.checks ?? []), ...found.checks, ...ofWorkload, ...checkOldVoters(oldVoters)],
+            diagnosed,
+          ),
   };
 }
 

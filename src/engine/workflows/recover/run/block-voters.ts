@@ -1,44 +1,154 @@
-// Keeps the old voters away from a rebuilt cluster, for the products that would obey them.
+// Keeps the old voters away from a rebuilt cluster, and keeps that block the same on all members.
+import { presentAddress } from '../../../cluster/situation/addresses.ts';
+import { isLoopback, isWildcard } from '../../../live/client-listener.ts';
 import { unlessFailed } from '../../../live/failures.ts';
+import { type BlockedVoter, mergeVoters, showVoter } from '../../../model/block.ts';
+import type { Forecast } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
-import { setBlocksOn } from '../../../operations/rejoin/lift-blocks.ts';
+import type { OldVoter } from '../../../model/run-report.ts';
+import {
+  forecastBlock,
+  hostPart,
+  type Joiner,
+  listIps,
+  listUneven,
+  setBlock,
+  surveyBlocks,
+} from '../../../operations/rejoin/blocks.ts';
 import { readNetwork } from '../../../sites/addresses.ts';
+import { writeBlock } from '../../../sites/block/host-block.ts';
 import { machineOf } from '../../../sites/containers/container-host.ts';
 import { settleAll } from '../../../system/parallel.ts';
-import { addressOf } from '../../../system/route.ts';
-import type { Course } from './course.ts';
-import { listMachinesToBlock } from './returning-voters.ts';
+import { addressOf, joinAddress, splitAddress } from '../../../system/route.ts';
+import { type BlockPlan, type Course, hostsWith, names, NO_BLOCKS } from './course.ts';
+import type { RunOptions } from './options.ts';
 import type { Steps } from './steps.ts';
+import type { SurveyedHost } from './survey.ts';
 
 const REACH_MS = 2000;
 
-/** The old voters that could disturb the new cluster, unless its members are on no machines of their own. */
-function listThreats({ oldVoters, hosts }: Course) {
-  const product = hosts[0]?.host.server.product;
-  if (oldVoters === null || product?.recovery.returningVoters[oldVoters.rebuild].areIgnored !== false) return [];
-  return hosts.every(({ host }) => machineOf(host.server.host) !== null) ? oldVoters.voters : [];
+const asJoiner = (host: SurveyedHost): Joiner => ({ server: host.server, address: presentAddress(host) });
+const portOf = (address: string): number => splitAddress(addressOf(address)).port;
+
+/**
+ * Finds whom a rebuild has to block, or the members whose block differs from that of the others. It only reads.
+ * @param isCopy Whether the old voters are known to serve the original, beside which the operator wants this cluster.
+ */
+export async function planBlocks(
+  course: Course,
+  options: RunOptions,
+  isCopy: boolean,
+): Promise<{ blocks: BlockPlan; forecast: Partial<Forecast> }> {
+  const [source] = hostsWith(course, 'recover', 'restore');
+  // The cut of a drill keeps everything away.
+  if (options.drill !== undefined || course.conflict !== null) return { blocks: NO_BLOCKS, forecast: {} };
+  const members = source === undefined ? hostsWith(course, 'keep', 'start') : [source];
+  const joiners = hostsWith(course, 'rejoin', 'join');
+  // A source that was emptied has lost the block of an earlier recovery, and the other hosts may still have it.
+  const servers = (source === undefined ? members : [source, ...joiners]).map(({ server }) => server);
+  const [found, added] = await Promise.all([
+    unlessFailed(surveyBlocks(servers, members.map(asJoiner))),
+    source === undefined ? [] : listThreats(course, source, options, isCopy),
+  ]);
+  const voters = mergeVoters([...(found?.voters ?? []), ...added]);
+  const forecastOn = async (host: SurveyedHost) => {
+    const ips = voters.length === 0 ? [] : await listIps(asJoiner(host));
+    const others = voters.filter(({ ip }) => !ips.includes(ip));
+    return (await forecastBlock(host.server, others, options)) ?? [];
+  };
+  const obstacles = await settleAll([source ?? [], joiners].flat().map(forecastOn));
+  const uneven = (found === null ? [] : listUneven(found))
+    .map(({ host }) => host.name)
+    .filter((name) => names(members).includes(name));
+  const warnings =
+    uneven.length === 0 || source !== undefined
+      ? []
+      : [`The block of old voters on ${showList(uneven)} is not as the members require. The run puts it right.`];
+  return { blocks: { added, uneven }, forecast: { obstacles: obstacles.flat(), warnings } };
 }
 
-/** This comes after the last look for old voters that still run, because a block would hide them. */
-export async function blockOldVoters(steps: Steps, course: Course): Promise<void> {
-  const hosts = course.hosts.map(({ host }) => host);
-  const members = hosts.map(({ name, move, identity }) => ({ host: name, address: move?.to ?? identity.address }));
-  const machines = listMachinesToBlock({ voters: listThreats(course), members });
-  if (steps.options.blocksOldVoters !== true || machines.length === 0) return;
-  const networks = await settleAll(
-    hosts.map(({ server }) => readNetwork(machineOf(server.host) ?? server.host, machines)),
-  );
-  // The name of an old voter may lead to one of the new hosts by now.
-  const own = networks.flatMap((network) => network.own);
+/** The old voters that the run does not reach, and the hosts that keep their old data until their turn to join. */
+async function listThreats(
+  course: Course,
+  source: SurveyedHost,
+  { blocksOldVoters = true }: RunOptions,
+  isCopy: boolean,
+): Promise<BlockedVoter[]> {
+  const { host, product } = source.server;
+  const machine = machineOf(host);
+  const rebuild = course.situation === 'restore' ? 'restore' : 'recover';
+  const isBlocked = blocksOldVoters && !product.recovery.returningVoters[rebuild].areIgnored;
+  const lost = course.oldVoters?.voters ?? [];
+  const waiting = isBlocked && machine === host ? hostsWith(course, 'rejoin') : [];
+  if (machine === null || lost.length + waiting.length === 0) return [];
+
+  const ownAddress = course.hosts.find((each) => each.host === source)?.move?.to ?? presentAddress(source) ?? '';
+  const asked = [...lost.flatMap(({ addresses }) => addresses), ownAddress].flatMap((each) => hostPart(each) ?? []);
+  const [{ own, resolved }, ofHosts] = await Promise.all([
+    readNetwork(machine, [...new Set(asked)]),
+    settleAll(course.hosts.map((each) => listIps(asJoiner(each.host)))),
+  ]);
+  const resolve = (address: string): string[] => resolved[hostPart(address) ?? ''] ?? [];
+  // On a network of containers, the address of an old one goes to the next that starts.
+  if (machine !== host && !resolve(ownAddress).some((ip) => own.includes(ip))) return [];
+  const isElsewhere = (ip: string): boolean => !isLoopback(ip) && !isWildcard(ip) && !own.includes(ip);
+
+  const ofLost = ({ id, name, addresses }: OldVoter): BlockedVoter[] =>
+    addresses.flatMap((address) =>
+      resolve(address)
+        // The name of an old voter may lead to one of the new hosts by now.
+        .filter((ip) => isElsewhere(ip) && !ofHosts.flat().includes(ip))
+        .map((ip) => ({ name: name ?? id, ip, port: portOf(address), kind: isCopy ? 'original' : 'lost', isBlocked })),
+    );
+  const ofWaiting = async (each: SurveyedHost): Promise<BlockedVoter[]> => {
+    const address = presentAddress(each) ?? '';
+    const advertised = await readNetwork(machine, [hostPart(address) ?? []].flat());
+    const named = Object.values(advertised.resolved).flat().filter(isElsewhere);
+    const ips = named.length > 0 ? named : (await listIps(asJoiner(each))).filter(isElsewhere);
+    const port = portOf(address) || (await findPeerPort(each));
+    return ips.map((ip) => ({ name: each.name, ip, port, kind: 'waiting', isBlocked }));
+  };
+  const all = [...lost.flatMap(ofLost), ...(await settleAll(waiting.map(ofWaiting))).flat()];
+  return mergeVoters(all.filter(({ port }) => port > 0));
+}
+
+async function findPeerPort({ server }: SurveyedHost): Promise<number> {
+  return (await server.product.loadJoinRules()).ways?.listPeerPorts(server.settings)[0] ?? 0;
+}
+
+/**
+ * Blocks the old voters on the source, before its new data is started. Hosts that join later get its block. This comes
+ * after the last look for old voters that still run, because a block would hide who they are.
+ */
+export async function blockOldVoters(steps: Steps, course: Course, source: SurveyedHost): Promise<void> {
+  // A host that an interrupted run has stopped may be out of reach by now, and only that run knows its address.
+  const { deciding, later } = steps.journal.previews;
+  const added = [deciding, ...later].flatMap((preview) => preview?.blocks ?? []);
+  if (added.length === 0 && (course.blocks?.uneven ?? []).length === 0) return;
+  const { server } = source;
+  const all = course.hosts.map(({ host }) => host.server);
+  await steps.take('block', source, async () => {
+    const [{ voters: earlier }, own] = await Promise.all([surveyBlocks(all, []), listIps(asJoiner(source))]);
+    const voters = mergeVoters([...earlier, ...added]).filter(({ ip }) => !own.includes(ip));
+    const gap = await setBlock(server, voters, steps.options);
+    const blocked = showList(voters.filter(({ isBlocked }) => isBlocked).map(showVoter));
+    if (blocked === '') return `no rule is set; doctor watches ${showList(voters.map(showVoter)) || 'nothing'}`;
+    return gap === null ? `${blocked}, also after a reboot` : `${blocked}, but ${gap}`;
+  });
+}
+
+/** A member may have been down, or added by hand, when the block of the others changed. */
+export async function evenOutBlocks(steps: Steps, course: Course): Promise<void> {
+  if ((course.blocks?.uneven ?? []).length === 0) return;
+  const members = hostsWith(course, 'keep', 'start');
+  const servers = members.map(({ server }) => server);
+  const blocks = await surveyBlocks(servers, members.map(asJoiner));
   await settleAll(
-    hosts.map((host, at) =>
-      steps.take('block', host, async () => {
-        const addresses = Object.values(networks[at]?.resolved ?? {})
-          .flat()
-          .filter((address) => !own.includes(address));
-        if (addresses.length === 0) return { skipped: 'no name of an old voter leads to another machine' };
-        await setBlocksOn(host.server.host, addresses);
-        return `${showList(addresses)}, until this host reboots`;
+    listUneven(blocks).map((server) =>
+      steps.take('block', server.host, async () => {
+        const gap = await writeBlock(server, blocks.voters);
+        const whom = blocks.voters.length === 0 ? 'lifted' : showList(blocks.voters.map(showVoter));
+        return gap === null ? whom : `${whom}, but ${gap}`;
       }),
     ),
   );
@@ -46,17 +156,16 @@ export async function blockOldVoters(steps: Steps, course: Course): Promise<void
 
 /** Asks the old voters again at the end of a run. Returns a warning if one of them has come back in the meantime. */
 export async function describeReturnedVoters(course: Course): Promise<string[]> {
-  const from = course.hosts.find(({ action }) => action === 'recover' || action === 'restore')?.host.server.host;
-  if (from === undefined) return [];
-  const members = course.hosts.flatMap(({ host }) => host.move?.to ?? host.identity.address ?? []).map(addressOf);
-  const asked = listThreats(course).flatMap(({ id, name, addresses }) =>
-    addresses.map(addressOf).flatMap((address) => (members.includes(address) ? [] : { label: name ?? id, address })),
+  const [source] = hostsWith(course, 'recover', 'restore');
+  const asked = (course.blocks?.added ?? []).filter(({ kind }) => kind === 'lost');
+  if (source === undefined) return [];
+  const answers = await Promise.all(
+    asked.map(({ ip, port }) => unlessFailed(source.server.host.reach(joinAddress(ip, port), REACH_MS))),
   );
-  const answers = await Promise.all(asked.map(({ address }) => unlessFailed(from.reach(address, REACH_MS))));
-  const back = asked.filter((_, at) => answers[at] === 'open').map(({ label, address }) => `${label} at ${address}`);
+  const back = asked.filter((_, at) => answers[at] === 'open').map(showVoter);
   if (back.length === 0) return [];
   return [
-    `Old voters have come back during this run, and can take the new cluster over: ${showList(back)}. ` +
-      'Stop their servers or block them at once, then run this command again with their hosts.',
+    `Old voters have come back during this run: ${showList(back)}. ` +
+      'Stop their servers at once, then run this command again with their hosts.',
   ];
 }

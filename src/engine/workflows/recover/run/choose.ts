@@ -3,6 +3,7 @@ import { unknown } from '../../../cluster/fact.ts';
 import { findClashes } from '../../../cluster/identify.ts';
 import { type Answering, decideWith } from '../../../cluster/inquire.ts';
 import { decideCourse } from '../../../cluster/situation/decide.ts';
+import { SilentMajorityError } from '../../../cluster/situation/silent-majority.ts';
 import { findMember } from '../../../cluster/situation/members.ts';
 import { provenCluster } from '../../../cluster/view.ts';
 import type { FindRemoteProgram } from '../../../disk/replay.ts';
@@ -17,10 +18,11 @@ import { costlyProbes } from '../../../operations/observe/probes.ts';
 import { programsOn } from '../../../operations/rehearse/replay-on-host.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { forecastServer, orObstacle } from '../../../operations/rejoin/forecast.ts';
-import { findBlocks } from '../../../operations/rejoin/lift-blocks.ts';
+import { listBlocking, surveyBlocks } from '../../../operations/rejoin/blocks.ts';
 import { findInstalledVersion, forecastOlderProgram } from '../../../operations/rejoin/older-program.ts';
 import { chooseReplay, describeRestoreCourse, listDonors } from './backup.ts';
 import { describeBarredStart } from './barred-start.ts';
+import { planBlocks } from './block-voters.ts';
 import type { Course } from './course.ts';
 import { type Decision, hostsWith } from '../../../cluster/situation/decision.ts';
 import type { About, AnswerTo } from '../../../cluster/situation/facts.ts';
@@ -31,6 +33,7 @@ import { gatherFacts, type Sources } from './gather.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { checkAgainstBackup } from './logins.ts';
+import { judgeOriginal } from './original.ts';
 import { describeOtherFeeder } from './other-feeder.ts';
 import type { HostsPick } from './ranking.ts';
 import { forecastUnasked } from './refused-restore.ts';
@@ -55,10 +58,34 @@ export async function chooseCourse(sources: Sources): Promise<Chosen> {
     describeOtherFeeder(sources),
   ]);
   const bound = gatherer.bind(decision);
-  const warnings = [...feeder, ...describeUnsealing(bound.course, sources)];
-  const givingUp = await forecastGivingUp(witnesses, decision, sources.options.hosts, sources.runCase.journal.rebuild);
-  const all = mergeForecasts([forecastUnasked(sources.survey), { warnings }, forecast, givingUp]);
-  return withProcedure({ ...bound, forecast: all, checkJoins: (host) => gatherer.checkJoinsAgain(host) }, sources);
+  const { course } = bound;
+  const [givingUp, original] = await Promise.all([
+    forecastGivingUp(witnesses, decision, sources.options.hosts, sources.runCase.journal.rebuild),
+    judgeOriginal(course, feeder, witnesses, sources),
+  ]);
+  const { blocks, forecast: blocking } =
+    ownerIn(sources) === undefined ? await planBlocks(course, sources.options, original.serves) : { forecast: {} };
+  const warnings = describeUnsealing(course, sources);
+  const all = mergeForecasts([
+    forecastUnasked(sources.survey),
+    original.forecast,
+    { warnings },
+    forecast,
+    givingUp,
+    blocking,
+  ]);
+  // An attestation comes last, because it is asked for only when nothing else is in the way. It cannot be true of an
+  // original that is seen to serve.
+  const isSilence = (obstacle: InspectorError): boolean => obstacle instanceof SilentMajorityError;
+  const obstacles = [
+    ...all.obstacles.filter((each) => !isSilence(each)),
+    ...(original.serves ? [] : all.obstacles.filter(isSilence)),
+  ];
+  const checkJoins = (host: string) => gatherer.checkJoinsAgain(host);
+  return withProcedure(
+    { ...bound, course: { ...course, ...(blocks && { blocks }) }, forecast: { ...all, obstacles }, checkJoins },
+    sources,
+  );
 }
 
 /** The people who hold the keys may have to be woken first. */
@@ -192,10 +219,10 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
 
   /** After a rebuild, the members may block a host as an old voter until it joins. */
   private async findCutOff(joiner: SurveyedHost, member: SurveyedHost): Promise<string | null> {
-    const isBlocked =
-      this.sources.runCase.journal.rebuild !== null &&
-      (await findBlocks({ server: joiner.server, address: joiner.identity.address }, [member.server])).length > 0;
-    return isBlocked ? null : findCutOff(joiner, [member]);
+    const problem = await findCutOff(joiner, [member]);
+    if (problem === null) return null;
+    const blocks = await surveyBlocks([member.server], [{ server: joiner.server, address: joiner.identity.address }]);
+    return listBlocking(blocks).length > 0 ? null : problem;
   }
 
   async checkJoinsAgain(host: string): Promise<Partial<Forecast>> {

@@ -1,3 +1,4 @@
+import type { BlockedVoter } from '../../../model/block.ts';
 import type { InstallerProcedure } from '../../../model/cluster-installer.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import type { RunBackup } from './options.ts';
@@ -10,6 +11,15 @@ export interface HostCourse extends Omit<HostDecision, 'host'> {
   readonly host: SurveyedHost;
 }
 
+export interface BlockPlan {
+  /** The old voters that a rebuild adds to the block of its source. */
+  readonly added: readonly BlockedVoter[];
+  /** The hosts of members whose block differs from what the cluster should have. */
+  readonly uneven: readonly string[];
+}
+
+export const NO_BLOCKS: BlockPlan = { added: [], uneven: [] };
+
 /** A decision, together with what is needed to carry it out. */
 export interface Course extends Omit<Decision, 'hosts'> {
   readonly hosts: readonly HostCourse[];
@@ -19,6 +29,7 @@ export interface Course extends Omit<Decision, 'hosts'> {
   readonly backup?: RunBackup;
   /** The revisions at which earlier runs have continued this cluster. */
   readonly recordedRevisions?: readonly number[];
+  readonly blocks?: BlockPlan;
   /** Set if an installer owns the cluster. The operator then carries the course out. */
   readonly procedure?: InstallerProcedure;
 }

@@ -1,5 +1,7 @@
 import { describeProduct } from '../../../cluster/inquire.ts';
 import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
+import { machineOf } from '../../../sites/containers/container-host.ts';
+import type { Host } from '../../../sites/host.ts';
 import type { RunBackup } from './backup.ts';
 import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from '../../../cluster/situation/facts.ts';
 import { listGivenUp } from './given-up.ts';
@@ -25,6 +27,7 @@ export function gatherFacts(sources: Sources): CourseFacts {
     hosts: survey.hosts.map(({ server: _server, ...facts }) => facts),
     missing: survey.missing,
     workload: survey.workload,
+    ...(areContained(options.hosts) && { areContained: true }),
     backup: describeBackup(sources),
     run: describeRun(sources.runCase.journal, sources),
     flags: {
@@ -32,9 +35,15 @@ export function gatherFacts(sources: Sources): CourseFacts {
       replace: options.replace ?? [],
       selfAddress: options.selfAddress ?? null,
       overrides: options.overrides ?? [],
+      ...(options.drill !== undefined && { isCutOff: true }),
       salvage: options.salvage === true ? 'partial' : 'exact',
     },
   };
+}
+
+function areContained(hosts: readonly Host[]): boolean {
+  const machines = new Set(hosts.map((host) => machineOf(host)?.name));
+  return machines.size === 1 && hosts.every(({ abilities }) => !abilities.isNamedByAddress);
 }
 
 function describeBackup({ snapshot, fetched, options }: Sources): BackupFacts | null {
@@ -55,6 +64,10 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
   const { rebuild } = journal;
   const joined = journal.sinceRebuild('joined').map(({ host }) => host);
   const givenUp = journal.isOpen ? listGivenUp(journal) : [];
+  const stopped = journal.previews.deciding?.hosts.filter(({ action }) => action === 'rejoin').map(({ host }) => host);
+  const lostSince = survey.missing.flatMap(({ host }) =>
+    stopped?.includes(host) && journal.mayHoldOldData(host) ? host : [],
+  );
   const history = (host: string): HostHistory => ({
     rejoin: journal.rejoin(host)?.stage ?? null,
     mayHoldOldData: journal.mayHoldOldData(host),
@@ -73,6 +86,7 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
       loss: journal.all('rebuild').at(-1)?.loss ?? { verdict: 'possible', lines: [] },
     },
     oldVoters: (rebuild && confirmed.at(-1)?.preview.oldVoters) ?? null,
+    ...(lostSince.length > 0 && { lostSince }),
     // The journal of an older release does not record the words.
     repeated: (options.replace ?? []).filter((word) =>
       confirmed.some(({ replace }) => replace?.includes(word) ?? true),

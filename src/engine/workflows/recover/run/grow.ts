@@ -27,6 +27,7 @@ import { planMembership } from '../../../operations/members/plan.ts';
 import { runMembership, waitForMember } from '../../../operations/members/run.ts';
 import { withConnection } from '../../../live/with-connection.ts';
 import { NO_JOURNAL } from '../../../operations/members/step-journal.ts';
+import { evenOutBlocks } from './block-voters.ts';
 import { type Course, type HostCourse, hostsWith } from './course.ts';
 import { copyBeforeStart, placeOn } from './given-up.ts';
 import type { Steps } from './steps.ts';
@@ -55,6 +56,7 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
   const copied = starters.filter(({ name }) => course.atRisk.some(({ host }) => host === name));
   await settleAll(copied.map((host) => copyBeforeStart(steps, host)));
   await steps.stop(strays);
+  await evenOutBlocks(steps, course);
 
   if (course.health !== null) await replaceStaleLeader(steps, members);
   await startMembers(steps, course);
@@ -186,7 +188,8 @@ async function addHost(steps: Steps, host: SurveyedHost, members: readonly Surve
   // The leader may notice only later that a member is gone.
   const makeRoom = async (): Promise<void> => (turn.isAlone ? removeSilentMembers(steps, host, members) : undefined);
   const joiner = { server: host.server, address: host.identity.address };
-  const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom };
+  const { overrides } = steps.options;
+  const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom, overrides };
   const rejoin = new Rejoin(joiner, isSetAside ? 'set-aside' : 'stopped', options);
 
   if (!isSetAside) await setAside(steps, host, rejoin);

@@ -58,7 +58,7 @@ export interface RunOptions {
   readonly targetMembers?: number | undefined;
   /** Whether a damaged member may be the source even if records are lost. */
   readonly salvage?: boolean | undefined;
-  /** Whether the hosts get routing rules against the old voters before the new cluster starts. */
+  /** False if a rebuilt cluster is to get no rules against the old voters. */
   readonly blocksOldVoters?: boolean | undefined;
   readonly bumpRevision?: number | undefined;
   /** Whether restored data gets the password of the operator's user. */

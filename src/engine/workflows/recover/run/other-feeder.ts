@@ -1,6 +1,5 @@
 // Notices a restore that is no disaster: the cluster of the backup still serves, on other hosts than the named ones.
 import { unlessFailed } from '../../../live/failures.ts';
-import { commandText } from '../../../model/command.ts';
 import { showTime } from '../../../model/measure-words.ts';
 import { openStatusReader } from '../../../sites/endpoints/ask-endpoint.ts';
 import type { WatchedFeed } from '../../repository/feed.ts';
@@ -9,12 +8,12 @@ import type { Sources } from './gather.ts';
 const ASK_MS = 3000;
 
 /** The hosts are surveyed again after the confirmation, when the operator has already read the answer. */
-const ANSWERS = new WeakMap<WatchedFeed, Promise<string[]>>();
+const ANSWERS = new WeakMap<WatchedFeed, Promise<string | null>>();
 
-/** Returns a warning if the repository is being fed by another cluster. It waits only if a shipper has a recent proof. */
-export function describeOtherFeeder(sources: Sources): Promise<string[]> {
+/** Returns a clause that says so if the repository is being fed by another cluster. It waits only if a shipper has a recent proof. */
+export function describeOtherFeeder(sources: Sources): Promise<string | null> {
   const { feed, options } = sources;
-  if (feed === undefined || options.drill !== undefined) return Promise.resolve([]);
+  if (feed === undefined || options.drill !== undefined) return Promise.resolve(null);
   const answer = ANSWERS.get(feed) ?? findOtherFeeder(sources, feed);
   ANSWERS.set(feed, answer);
   return answer;
@@ -24,23 +23,13 @@ export function describeOtherFeeder(sources: Sources): Promise<string[]> {
  * A copy can have the ids and names of its original, so the position decides. The cluster that feeds the repository is
  * between what had been shipped before it was asked, and what a later proof covers.
  */
-async function findOtherFeeder(sources: Sources, feed: WatchedFeed): Promise<string[]> {
+async function findOtherFeeder(sources: Sources, feed: WatchedFeed): Promise<string | null> {
   const own = await readOwnIndex(sources);
-  if (own === 'unknown' || own === feed.shippedIndex) return [];
+  if (own === 'unknown' || own === feed.shippedIndex) return null;
   const later = await feed.awaitNewProof();
-  if (later === null || (own !== null && own >= feed.shippedIndex && (own <= later.index || !later.isNew))) return [];
-  const product = sources.survey.hosts[0]?.server.product;
+  if (later === null || (own !== null && own >= feed.shippedIndex && (own <= later.index || !later.isNew))) return null;
   const proof = `the shipper on ${later.host} has proven its log complete at ${showTime(later.provenAtMs)}`;
-  return [
-    [
-      later.isNew
-        ? `Another cluster still serves and feeds this repository: ${proof}.`
-        : `Another cluster may still serve and feed this repository: ${proof}.`,
-      'A restore onto these hosts makes a copy beside it, and nothing keeps the two apart.',
-      ...(product?.recovery.copyEffects ?? []).map((effect) => `${effect}.`),
-      `To test the backup, use ${commandText('drill run', ['restore'])}, which cuts the copy off first.`,
-    ].join(' '),
-  ];
+  return `another cluster ${later.isNew ? 'still serves and feeds' : 'may still serve and feed'} this repository: ${proof}`;
 }
 
 /** How far the cluster on the named hosts has committed, or null if none serves there. */

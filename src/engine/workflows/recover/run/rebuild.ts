@@ -96,7 +96,7 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       return { ...prepared, plan, isBegun: begun !== null };
     },
     install: (data) => install(steps, source, data),
-    start: (data) => blockOldVoters(steps, course).then(() => start(steps, source, data)),
+    start: (data) => blockOldVoters(steps, course, source).then(() => start(steps, source, data)),
     verify: (data) => verify(steps, source, data),
   });
 }

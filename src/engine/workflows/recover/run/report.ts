@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { type Health, worstLoss } from '../../../cluster/verdicts.ts';
-import { machineOf } from '../../../sites/containers/container-host.ts';
+import { mergeVoters } from '../../../model/block.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
@@ -12,7 +12,7 @@ import { orElse } from '../../../system/or-else.ts';
 import type { ReportedRun } from '../report/from-run.ts';
 import { writeRunReport } from '../report/page.ts';
 import { readRunRecord, RUN_FILE } from '../report/read-case.ts';
-import type { Course } from './course.ts';
+import { type Course, NO_BLOCKS } from './course.ts';
 import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import { type JournalLine, RunJournal } from './journal.ts';
 import { describeMissingPods, listMissingPods, servesThroughMissing } from './on-orchestrator.ts';
@@ -38,7 +38,7 @@ export function previewCourse(
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const givenUp = previewGivenUp(course);
-  const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal, options);
+  const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
     state: 'preview',
     situation: course.situation,
@@ -57,6 +57,7 @@ export function previewCourse(
     ...(missingPods && { missingPods }),
     extraMember: course.extraMember,
     oldVoters: listOldVoters(course, survey, oldVoters),
+    ...describeBlocks(course),
     followUps: forecast.followUps,
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
@@ -89,14 +90,14 @@ function describeRewind({ replay }: Course, journal: RunJournal, options: RunOpt
 }
 
 /** The advice about the hosts that cannot be reached, and about old voters without a host. */
-function describeAbsent(course: Course, survey: Survey, journal: RunJournal, options: RunOptions) {
+function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   const isChanging = course.situation !== 'conflict';
   const pods = listMissingPods(survey, servesThroughMissing(course, survey));
   // The advice for pods takes the place of that for machines.
   if (pods.length > 0)
     return { risks: describeMissingPods(pods, course.source !== null), oldVoters: [], missingPods: isChanging && pods };
   const missing = survey.missing.map(({ host }) => host);
-  const oldVoters = describeOldVoters(course, survey, options);
+  const oldVoters = describeOldVoters(course, survey, journal);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   const advice = isChanging ? describeMissing(missing, isUnexplained) : [];
@@ -105,6 +106,10 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal, opt
 
 function listOldVoters({ oldVoters }: Course, { workload }: Survey, warning: readonly string[]) {
   return oldVoters && { ...oldVoters, warning, ...(workload && { mayBePods: true as const }) };
+}
+
+function describeBlocks({ blocks: { added, uneven } = NO_BLOCKS }: Course): Pick<RunReport, 'blocks' | 'unevenBlocks'> {
+  return { ...(added.length > 0 && { blocks: added }), ...(uneven.length > 0 && { unevenBlocks: uneven }) };
 }
 
 function countHealthy(health: Health | null): number {
@@ -128,9 +133,9 @@ function listHosts(course: Course, { missing }: Survey, { access }: RunOptions):
 }
 
 function describeOldVoters(
-  { oldVoters, hosts, procedure, source }: Course,
+  { oldVoters, hosts, procedure, blocks }: Course,
   { workload }: Survey,
-  { blocksOldVoters }: RunOptions,
+  journal: RunJournal,
 ): string[] {
   const product = hosts[0]?.host.server.product;
   if (oldVoters === null || product === undefined) return [];
@@ -149,14 +154,8 @@ function describeOldVoters(
         'machines still exist and are not among these hosts, keep them switched off until their data has been set ' +
         `aside. ${product.recovery.returningVoters[rebuild].effect}`,
     ];
-  const members = hosts.map(({ host, move }) => ({ host: host.name, address: move?.to ?? host.identity.address }));
-  const lines = describeReturningVoters({
-    ...facts,
-    members,
-    run: source === null ? undefined : blocksOldVoters ? 'blocks' : 'offers',
-  });
-  // The commands that block a machine are typed on the machines of the members.
-  return hosts.some(({ host }) => machineOf(host.server.host) === null) ? lines.slice(0, 1) : lines;
+  const earlier = journal.rebuild === null ? [] : (journal.previews.deciding?.blocks ?? []);
+  return describeReturningVoters(facts, mergeVoters([...earlier, ...(blocks?.added ?? [])]));
 }
 
 function describeMissing(missing: readonly string[], mayHoldOldData: boolean): string[] {

@@ -156,9 +156,9 @@ class Run {
     this.change = null;
   }
 
-  private hasWork({ conflict, hosts }: Course): boolean {
-    const isIdle = hosts.every(({ action }) => action === 'keep') && this.leftDrill.clear === null;
-    return conflict === null && (!isIdle || this.runCase.journal.isOpen);
+  private hasWork(course: Course): boolean {
+    const isIdle = !changesHosts(course) && this.leftDrill.clear === null;
+    return course.conflict === null && (!isIdle || this.runCase.journal.isOpen);
   }
 
   /** Returns the hosts that cannot be reached. */
@@ -369,7 +369,7 @@ class Run {
       const report = { ...incident, risks: [...returned, ...incident.risks] };
       await keepReport(report, options.tool);
       await recordInRepository(this.backup, report, options);
-      return { ...report, changed: course.hosts.some(({ action }) => action !== 'keep') };
+      return { ...report, changed: changesHosts(course) };
     } catch (error) {
       this.serversNow = await observeServers(course);
       await record.end(true).catch(() => {});
@@ -378,6 +378,10 @@ class Run {
       throw error;
     }
   }
+}
+
+function changesHosts({ hosts, blocks }: Course): boolean {
+  return hosts.some(({ action }) => action !== 'keep') || (blocks?.uneven.length ?? 0) > 0;
 }
 
 /** A cluster that needs nothing loses nothing, so the doubt is then only a note. */

@@ -19,7 +19,7 @@ import type { HostServer, ServerHints } from '../../../sites/servers/find-server
 import { refuseStops } from '../../../operations/observe/lost-files.ts';
 import { findServer, undoSettingsChange } from '../../../sites/platforms.ts';
 import type { RunJournal } from './journal.ts';
-import { liftBlocksOn, hostPart } from '../../../operations/rejoin/lift-blocks.ts';
+import { liftBlocksOn, hostPart } from '../../../operations/rejoin/blocks.ts';
 import { incidentReport, keepReport } from './report.ts';
 import { RunCase } from './run-case.ts';
 import { describeRun, refuseNewerRecord, runIdOf } from './shared-case.ts';
@@ -36,7 +36,7 @@ export interface RunUndoReport {
   readonly confirm: string;
   /** Whether the rebuilt cluster was started, so that it may hold writes which the old data lacks. */
   readonly mayHaveWrites: boolean;
-  /** The machines of the old voters that the operator was told to block. Such blocks are lifted. */
+  /** The machines of the old voters that the run has blocked or noted. That is taken back. */
   readonly unblocks: readonly string[];
   /** The pods that were out of reach and got the stop mark, which is taken off. Absent if there are none. */
   readonly unfences?: readonly string[];
@@ -126,7 +126,9 @@ export function previewRunUndo(journal: RunJournal): RunUndoReport {
   };
 }
 
-function machinesToBlock({ product, oldVoters }: Pick<RunReport, 'product' | 'oldVoters'>): string[] {
+function machinesToBlock({ product, oldVoters, blocks }: RunReport): string[] {
+  if (blocks !== undefined) return blocks.map(({ ip }) => ip);
+  // The cases of releases up to 0.5.0 list only the voters.
   if (oldVoters == null || oldVoters.mayBePods === true) return [];
   if (productNamed(product).recovery.returningVoters[oldVoters.rebuild].areIgnored) return [];
   return oldVoters.voters.flatMap(({ addresses }) => addresses.flatMap((address) => hostPart(address) ?? []));
@@ -217,7 +219,7 @@ async function putBack(
     rows.map(async ({ row, server }) => {
       const keptIn = row.isChanged ? await gate.overwrite(row.host, () => undoChanges(server, journal)) : [];
       // With its old data, the server belongs to the old cluster again, and needs the old voters for a majority.
-      return { ...row, keptIn, unblocked: await liftBlocksOn(server.host, preview.unblocks) };
+      return { ...row, keptIn, unblocked: await liftBlocksOn(server, preview.unblocks) };
     }),
   );
   journal.note({ event: 'undoing', isDataBack: true });

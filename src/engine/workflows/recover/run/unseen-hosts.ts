@@ -91,6 +91,12 @@ export class Witnesses {
     };
   }
 
+  /** The voters at whose peer address a host can connect. */
+  async findListening(voters: readonly OldVoter[]): Promise<OldVoter[]> {
+    const sightings = await Promise.all(voters.map(({ addresses }) => this.tryAll(addresses.map(addressOf))));
+    return voters.filter((_, at) => sightings[at]?.some(({ reach }) => reach === 'open'));
+  }
+
   private peerAddressesOf(failure: SshFailure, all: readonly OldVoter[]): string[] {
     const voters = all.filter(({ addresses }) => addresses.length > 0);
     const own = voters.filter((voter) => isOn(voter, failure));
