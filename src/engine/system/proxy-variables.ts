@@ -10,6 +10,9 @@ export interface HttpProxy {
   readonly origin: string | null;
   /** The value of the header Proxy-Authorization. */
   readonly authorization: string | null;
+  /** The host that is reached through it, and the variable that would have to list that host to exempt it. */
+  readonly host: string;
+  readonly exemptions: string;
 }
 
 /** Loopback, and the addresses of metadata services. A proxy would reach its own, and not those of this machine. */
@@ -21,10 +24,11 @@ export function findProxy(url: string, env: NodeJS.ProcessEnv): HttpProxy | null
   const { protocol, origin } = new URL(url);
   const variable = find(protocol === 'https:' ? 'https_proxy' : 'http_proxy');
   if (variable === undefined) return null;
-  const exempt = (env[find('no_proxy') ?? 'no_proxy'] ?? '').toLowerCase().split(/[\s,]+/);
+  const exemptions = find('no_proxy') ?? 'NO_PROXY';
+  const exempt = (env[exemptions] ?? '').toLowerCase().split(/[\s,]+/);
   const { host, port } = splitAddress(addressOf(origin));
   if ([...LOCAL, ...exempt].some((entry) => covers(entry, host.replace(/\.$/, ''), port))) return null;
-  return { variable, ...parseProxy(env[variable]?.trim() ?? '') };
+  return { variable, host, exemptions, ...parseProxy(env[variable]?.trim() ?? '') };
 }
 
 /** An entry is `*`, a domain with all below it, an address or a network. A domain or an address may have a port. */
@@ -47,7 +51,7 @@ function familyOf(address: string): 'ipv4' | 'ipv6' {
   return isIP(address) === 4 ? 'ipv4' : 'ipv6';
 }
 
-function parseProxy(value: string): Omit<HttpProxy, 'variable'> {
+function parseProxy(value: string): Pick<HttpProxy, 'origin' | 'authorization'> {
   const url = orElse(() => new URL(value.includes('://') ? value : `http://${value}`), null);
   // After a password with a bare / ? or #, its beginning would pass for the port.
   if (url === null || !/^https?:$/.test(url.protocol) || `${url.pathname}${url.search}${url.hash}`.includes('@'))

@@ -36,6 +36,8 @@ describe('the proxy variables', () => {
     const find = (HTTPS_PROXY: string) => findProxy('https://s3.test', { HTTPS_PROXY });
     assert.deepEqual(find('http://me:p%40ss@proxy.test:3128/'), {
       variable: 'HTTPS_PROXY',
+      host: 's3.test',
+      exemptions: 'NO_PROXY',
       origin: 'http://proxy.test:3128',
       authorization: `Basic ${btoa('me:p@ss')}`,
     });

@@ -15,7 +15,7 @@ import { until } from '../../helpers/lab.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { isolationMissing } from '../../helpers/without-network.ts';
-import { failure, LARGE, putAll, read, useMinio } from './bench.ts';
+import { failure, LARGE, read, useMinio } from './bench.ts';
 
 type Env = Record<string, string>;
 
@@ -92,6 +92,18 @@ describe('a bucket behind tinyproxy', () => {
     assert.ok((await read(store, 'a'))?.equals(content));
   }
 
+  /** The direct way has to be open. It is taken only after the advice has been followed. */
+  async function assertNotBypassed(env: Env, message: RegExp): Promise<void> {
+    const before = bench.proxy.seen.length;
+    const error = await failure(bench.open({ ...ONCE, ...env }).put('a', [Buffer.from('a')]), EXIT.unreachable);
+    assert.match(error.message, message);
+    assert.doesNotMatch(error.message + error.hint, new RegExp(PASSWORD));
+    assert.equal(bench.proxy.seen.length, before);
+    const [, host = '', variable = ''] = /add (\S+) to (no_proxy)/i.exec(error.hint) ?? [];
+    assert.match(error.hint, /NO_PROXY/);
+    await assertWorks({ ...env, [variable]: host });
+  }
+
   it('is reached with TLS, and one tunnel carries many requests', async () => {
     const before = countTunnels();
     await assertWorks({ ...secure, HTTPS_PROXY: proxyUrl(), RAFT_INSPECTOR_S3_TIMEOUT: '15s' }, LARGE);
@@ -120,10 +132,8 @@ describe('a bucket behind tinyproxy', () => {
     const env = { ...secure, ...keys, AWS_ENDPOINT_URL_STS: secure['AWS_ENDPOINT_URL_S3']! };
     await assertWorks({ ...env, HTTPS_PROXY: proxyUrl() });
     assert.equal(bench.proxy.seen[0]?.line, 'POST /');
-    const store = bench.open({ ...env, ...ONCE, HTTPS_PROXY: proxyUrl('wrong') });
-    assert.match((await failure(store.get('a'), EXIT.unreachable)).message, /through the proxy .* without it, STS/);
     isDirectWayOpen = true;
-    await assertWorks({ ...env, HTTPS_PROXY: 'http://127.0.0.1:1' });
+    await assertNotBypassed({ ...env, HTTPS_PROXY: proxyUrl('wrong') }, /through the proxy .*HTTP 40[17]/);
   });
 
   it('uses the proxy also if there is a direct way, unless NO_PROXY names the server', async () => {
@@ -135,30 +145,30 @@ describe('a bucket behind tinyproxy', () => {
     assert.ok(countTunnels() > before);
   });
 
+  const forbid = (socket: net.Socket) => socket.resume().end('HTTP/1.1 403 Forbidden\r\n\r\n');
   const useless: Record<string, [() => string | Promise<string>, RegExp]> = {
     'is down': [() => `backup:${PASSWORD}@127.0.0.1:1`, /http:\/\/127.0.0.1:1 of HTTPS_PROXY.*ECONNREFUSED/],
     'rejects the login': [() => proxyUrl(`${PASSWORD}2`), /127.0.0.1:\d+ of HTTPS_PROXY.*HTTP 40[17]/],
+    forbids: [async () => `127.0.0.1:${await listen(net.createServer(forbid))}`, /HTTP 403/],
     hangs: [async () => `127.0.0.1:${await listen(net.createServer((socket) => socket.resume()))}`, /in time/],
     'speaks SOCKS': [() => `socks5://backup:${PASSWORD}@127.0.0.1:1`, /HTTPS_PROXY, its value is not/],
   };
   for (const [fault, [locate, message]] of Object.entries(useless))
-    it(`names a proxy that ${fault} without its password, and goes directly if it can`, async () => {
-      const env = { ...secure, ...ONCE, HTTPS_PROXY: await locate() };
-      const error = await failure(bench.open(env).get('a'), EXIT.unreachable);
-      assert.match(error.message, message);
-      assert.doesNotMatch(error.message + error.hint, new RegExp(PASSWORD));
+    it(`is not reached past a proxy that ${fault}, until NO_PROXY names it`, async () => {
       isDirectWayOpen = true;
-      await assertWorks(env);
+      await assertNotBypassed({ ...secure, HTTPS_PROXY: await locate() }, message);
     });
 
-  it('goes directly to a bucket that denies requests from the proxy, and stays there', async () => {
+  it('names the list in lower case if that is the one in use', async () => {
+    isDirectWayOpen = true;
+    await assertNotBypassed({ ...secure, HTTPS_PROXY: '127.0.0.1:1', no_proxy: 'a.test' }, /ECONNREFUSED/);
+  });
+
+  it('is not asked directly after it has denied a request from the proxy', async () => {
     isDirectWayOpen = true;
     bench.proxy.on(/./, (exchange) => exchange.reject(403, 'AccessDenied'));
-    const store = bench.open({ ...secure, HTTPS_PROXY: proxyUrl() });
-    await putAll(store, ['a', 'b']);
-    const ports = bench.proxy.seen.map(({ request }) => request.socket.remotePort);
-    assert.ok(!ports.slice(1).includes(ports[0]));
-    bench.proxy.on(/./, (exchange) => exchange.reject(403, 'AccessDenied'));
-    await failure(store.get('a'), EXIT.refused);
+    const error = await failure(bench.open({ ...secure, HTTPS_PROXY: proxyUrl() }).get('a'), EXIT.refused);
+    assert.match(`${error.message} ${error.hint}`, /through the proxy .* NO_PROXY/);
+    assert.equal(bench.proxy.seen.length, 1);
   });
 });

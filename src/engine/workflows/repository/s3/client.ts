@@ -15,8 +15,8 @@ import {
   silentFailure,
   STALE_CODES,
 } from './failure.ts';
+import { judgeNoTunnel, nameProxy } from './proxy.ts';
 import { DEFAULT_REGION, type Settings } from './settings.ts';
-import { judgeNoTunnel, type Way, Ways } from './ways.ts';
 
 /** A page of a listing has 1,000 keys of up to 1 KiB. */
 const MAX_ANSWER_BYTES = 8 << 20;
@@ -41,15 +41,9 @@ export interface Answer<Body> {
   readonly body: Body;
 }
 
-interface Sender {
-  readonly credentials: Credentials;
-  readonly way: Way;
-}
-
 /** Signs and sends single attempts. Every method throws a `Failure`, and repeating it is left to the caller. */
 export class S3Client {
-  private readonly http: Readonly<Record<Way, HttpClient>>;
-  private readonly ways: Ways;
+  private readonly http: HttpClient;
   private readonly signingKeys = new WeakMap<Credentials, Map<string, ArrayBuffer>>();
 
   constructor(
@@ -59,8 +53,7 @@ export class S3Client {
     const { ca, proxies, silenceMs: timeoutMs } = settings;
     const tls = ca === null ? null : { ca, certificate: null, key: null };
     const tunnels = proxies.s3 && { proxy: proxies.s3, timeoutMs, ca };
-    this.http = { direct: new HttpClient({ tls }), proxy: new HttpClient({ tls, ...(tunnels && { tunnels }) }) };
-    this.ways = new Ways(proxies.s3);
+    this.http = new HttpClient({ tls, ...(tunnels && { tunnels }) });
   }
 
   /** @param root The element that a complete answer ends with. S3 can also report an error with the status 200. */
@@ -77,7 +70,10 @@ export class S3Client {
   /** Returns a successful answer, whose body the caller has to read or discard. */
   async open(call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
     const used = await this.credentials.get();
-    const openAs = (credentials: Credentials) => this.ways.take((way) => this.openAs({ credentials, way }, call));
+    const openAs = (credentials: Credentials) =>
+      this.openAs(credentials, call).catch((error: unknown) =>
+        Promise.reject(nameProxy(error, this.settings.proxies.s3)),
+      );
     try {
       return await openAs(used);
     } catch (error) {
@@ -89,15 +85,15 @@ export class S3Client {
   }
 
   /** Servers reject a wrong region in many ways, so any rejection counts. A region that works is kept. */
-  private async openAs(sender: Sender, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+  private async openAs(credentials: Credentials, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
     const { settings } = this;
     try {
-      return await this.openIn(settings, sender, call);
+      return await this.openIn(settings, credentials, call);
     } catch (error) {
       const region = isRejection(error) ? (error.facts.region ?? DEFAULT_REGION) : settings.region;
       const other = region === settings.region ? undefined : settings.inRegion?.(region);
       if (other === undefined) throw error;
-      const answer = await this.openIn(other, sender, call).catch((again: unknown) => {
+      const answer = await this.openIn(other, credentials, call).catch((again: unknown) => {
         throw isRejection(again) ? error : again;
       });
       this.settings = other;
@@ -105,19 +101,23 @@ export class S3Client {
     }
   }
 
-  private async openIn(settings: Settings, sender: Sender, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
-    const response = await this.send(settings, sender, call);
+  private async openIn(
+    settings: Settings,
+    credentials: Credentials,
+    call: Call,
+  ): Promise<Answer<AsyncGenerator<Buffer>>> {
+    const response = await this.send(settings, credentials, call);
     const { statusCode: status = 0, headers } = response;
     const chunks = readChunks(response, this.settings.silenceMs * (call.patience ?? 1));
     if (status < 300) return { status, headers, body: chunks };
     let body = await readText(chunks);
     // Some servers quote the request in their errors.
-    for (const secret of [sender.credentials.sessionToken, sender.credentials.secretAccessKey])
+    for (const secret of [credentials.sessionToken, credentials.secretAccessKey])
       if (secret) body = body.replace(/(?<=<Message>)[^<]*/, (text) => text.replaceAll(secret, '[secret]'));
     throw judgeRejection({ status, headers, body, request: describeCall(call) }, settings);
   }
 
-  private async send(settings: Settings, { credentials, way }: Sender, call: Call): Promise<IncomingMessage> {
+  private async send(settings: Settings, credentials: Credentials, call: Call): Promise<IncomingMessage> {
     const { url, headers } = await this.sign(settings, credentials, call);
     const { method, body = new Uint8Array() } = call;
     const silenceMs = this.settings.silenceMs * (call.patience ?? 1);
@@ -140,7 +140,7 @@ export class S3Client {
     allow(silenceMs);
     try {
       const sent = body.length > PIECE_BYTES ? pieces() : body;
-      return await this.http[way].open(url, { method, body: sent, headers, signal: silence.signal, isFrequent: true });
+      return await this.http.open(url, { method, body: sent, headers, signal: silence.signal, isFrequent: true });
     } catch (error) {
       if (!(error instanceof NoAnswerError)) throw error;
       throw error.cause instanceof NoTunnelError ? judgeNoTunnel(error.cause) : judgeNoAnswer(error, this.settings);

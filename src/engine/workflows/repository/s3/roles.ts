@@ -8,8 +8,8 @@ import { createProxyAgent, NoTunnelError } from '../../../system/proxy-agent.ts'
 import { checkCredentials, type Credentials } from './credential-format.ts';
 import { Failure } from './failure.ts';
 import type { Profile } from './profiles.ts';
+import { judgeNoTunnel, nameProxy } from './proxy.ts';
 import type { Settings } from './settings.ts';
-import { judgeNoTunnel, type Way, Ways } from './ways.ts';
 
 const SESSION_NAME = 'raft-inspector';
 /** A machine outside EC2 waits twice this long before it reports that it has no credentials. */
@@ -24,8 +24,8 @@ export function assumeRole(settings: Settings, keys: Credentials, profile: Profi
   const { role_arn: roleArn = '', external_id: externalId, duration_seconds: duration } = profile;
   if (duration && !/^\d+$/.test(duration))
     throw new UsageError('duration_seconds in the AWS profile does not have a valid value', 'Write a whole number');
-  return askSts(settings, roleArn, (way) =>
-    getDefaultRoleAssumer(configureSts(settings, way))(keys, {
+  return askSts(settings, roleArn, () =>
+    getDefaultRoleAssumer(configureSts(settings))(keys, {
       RoleArn: roleArn,
       RoleSessionName: profile['role_session_name'] || SESSION_NAME,
       ...(externalId && { ExternalId: externalId }),
@@ -41,7 +41,7 @@ export function assumeRoleWithToken(
   session?: string,
 ): Promise<Credentials> {
   const role = { roleArn, roleSessionName: session || SESSION_NAME, webIdentityToken: token };
-  return askSts(settings, roleArn, (way) => fromWebToken({ ...role, clientConfig: configureSts(settings, way) })());
+  return askSts(settings, roleArn, () => fromWebToken({ ...role, clientConfig: configureSts(settings) })());
 }
 
 /** Returns null if there is no metadata service, or the instance has no role. */
@@ -57,8 +57,8 @@ export async function readInstanceRole(): Promise<Credentials | null> {
   return found && checkRole(source, found);
 }
 
-function configureSts({ region, stsEndpoint, ca, silenceMs, proxies }: Settings, way: Way) {
-  const tunnels = way === 'proxy' && proxies.sts && { proxy: proxies.sts, timeoutMs: silenceMs, ca };
+function configureSts({ region, stsEndpoint, ca, silenceMs, proxies }: Settings) {
+  const tunnels = proxies.sts && { proxy: proxies.sts, timeoutMs: silenceMs, ca };
   const configureAgent = (scheme: 'http' | 'https') => {
     const options = { keepAlive: false, rejectUnauthorized: true, ...(ca && { ca }) };
     return tunnels ? createProxyAgent(tunnels, scheme, options) : options;
@@ -79,13 +79,11 @@ function configureSts({ region, stsEndpoint, ca, silenceMs, proxies }: Settings,
   };
 }
 
-async function askSts(
-  settings: Settings,
-  roleArn: string,
-  ask: (way: Way) => Promise<Credentials>,
-): Promise<Credentials> {
-  const attempt = (way: Way) => ask(way).catch((error: unknown) => Promise.reject(judgeStsError(roleArn, error)));
-  return checkRole('STS', await new Ways(settings.proxies.sts).take(attempt));
+async function askSts(settings: Settings, roleArn: string, ask: () => Promise<Credentials>): Promise<Credentials> {
+  const granted = await ask().catch((error: unknown) => {
+    throw nameProxy(judgeStsError(roleArn, error), settings.proxies.sts);
+  });
+  return checkRole('STS', granted);
 }
 
 function checkRole(
