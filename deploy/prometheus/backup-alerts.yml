@@ -70,6 +70,14 @@ groups:
           summary: 'The backup in {{ $labels.repository }} was not read back in time, so damage may be unknown'
           description: 'Read the log of raft-inspector snapshot follow.'
 
+      - alert: RaftBackupPartial
+        expr: max by (repository) (raft_backup_partial) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The cluster holds data that is not in {{ $labels.repository }}, and its shipper would not start again'
+          description: 'raft-inspector doctor --repo says which.'
+
       # The tasks are snapshot, prune and rehearsal.
       - alert: RaftBackupTaskFailed
         expr: min by (repository, task) (raft_backup_task_failed) == 1

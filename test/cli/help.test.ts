@@ -122,7 +122,7 @@ describe('help', () => {
 
   // The file joins the contract.json of all releases. Add to it after a release, and never remove from it.
   it('accepts every released command and flag, whether or not the help shows it', async () => {
-    const samples: Record<string, string> = { '<duration>': '5s', '<term:index>': '3:3' };
+    const samples: Record<string, string> = { '<duration>': '5s', '<period>': '5s', '<term:index>': '3:3' };
     for (const line of read('test/testdata/released-flags.txt').trim().split('\n')) {
       const [command = '', released = ''] = line.split(': ');
       const { flags } = await definitionOf(command.replace(' ', ':'));

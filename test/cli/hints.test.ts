@@ -173,7 +173,8 @@ describe('hints for first guesses', () => {
       /'walpb: crc mismatch' \| raft-inspector doctor --log -/,
     );
     assert.match(said('doctor', '--repo', 'bakcups'), /bakcups\s+does\s+not\s+exist/);
-    assert.match(said('snapshot', 'prune', '--repo', 'data', '--keep-within', '2w'), /14d/);
+    assert.match(said('snapshot', 'prune', '--repo', 'data', '--keep-within', '2weeks'), /14d/);
+    assert.match(said('snapshot', 'prune', '--repo', 'data', '--retention', '6m'), /--keep-within <value>/);
     assert.match(said('kv', 'put', 'a', 'b'), /--host .* --statefulset .* --container /);
   });
 });

@@ -38,6 +38,21 @@ describe('a backup repository', () => {
     assert.equal(runJson<any>(['inspect', 'keys', ...repo], { cwd }).envelope.data.keys.length, 265);
   });
 
+  it('is not pruned to a period with a bare m, and says what stays with each period that is offered', () => {
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-2.tar.gz')], { cwd });
+    const prune = ['snapshot', 'prune', '--repo', 'repo', '--keep-within'];
+    const refused = runJson([...prune, '6m', '--execute'], { cwd });
+    assert.equal(refused.code, 2);
+    assert.equal(refused.envelope.error?.hint, 'Write 6mo for months, or 6min for minutes');
+    assert.match(runCli([...prune, '6mo'], { cwd }).stdout, /the last 186 d; the oldest time that stays is \d{4}-/);
+    const [next = ''] = runJson([...prune, '6min'], { cwd }).envelope.next;
+    assert.match(next, /--keep-within 6min --execute$/);
+    assert.match(
+      runCli(next.split(' ').slice(1), { cwd }).stdout,
+      /^DONE[^]*the last 6 min; the oldest time that stays/,
+    );
+  });
+
   const WRITTEN_BY_FORMAT_1 = {
     pruned: { ranges: ['1: 7-10'], rules: [] },
     'clock-ahead': { ranges: ['1: 11-14', '1: 10-10'], rules: ['time-in-future'] },
@@ -104,6 +119,7 @@ describe('a backup repository', () => {
       'raft_backup_newest_damaged{repository="healed"}': '0x25 1 1 0 0 0',
       'raft_backup_newest_damaged{repository="damaged"}': '1x30',
       'raft_backup_damaged_objects{repository="lossy"}': '2x30',
+      'raft_backup_partial{repository="v2"}': '1x30',
       ...readBack('on time', '0+60x30', 720),
       ...readBack('late', '1x30', 720),
       ...readBack('standby', '0x30', 0),
@@ -111,6 +127,7 @@ describe('a backup repository', () => {
     const firing = [
       '{alertname="RaftBackupDamaged",repository="damaged"}',
       '{alertname="RaftBackupObjectsLost",repository="lossy"}',
+      '{alertname="RaftBackupPartial",repository="v2"}',
       '{alertname="RaftBackupNotReadBack",repository="late"}',
     ];
     assertFiring(series, firing, '30m');

@@ -111,10 +111,13 @@ describe('the guide, on three hosts with etcd', function () {
       });
     } finally {
       await shipper.killGroup('SIGTERM');
+      await shell(
+        'mkdir -p /mnt/earlier && mv /mnt/backups/etcd ~root/.local/state/raft-inspector/repositories /mnt/earlier',
+      );
     }
   });
 
-  // A member stands in for the backup host, and the directory of the test before for the bucket.
+  // A member stands in for the backup host, and a directory for the bucket.
   it('protects the cluster with the systemd unit, also after a restart of it', async () => {
     const shell = (script: string): Promise<Result> => bed().tryRoot(1, `cd ${TOOL}; ${script}`);
     const keys = (await onLaptop('tar -c .ssh | base64')).stdout;

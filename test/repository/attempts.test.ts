@@ -10,9 +10,14 @@ import {
   withEnding,
 } from '../../src/engine/workflows/repository/attempts/attempt.ts';
 import { findBasis } from '../../src/engine/workflows/repository/attempts/basis.ts';
+import {
+  readFailedChecks,
+  recordChecks,
+  retireChecks,
+} from '../../src/engine/workflows/repository/attempts/failed-checks.ts';
 import { writeAttempt } from '../../src/engine/workflows/repository/attempts/objects.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
-import { consultHistory } from '../../src/engine/workflows/repository/protection/proofs.ts';
+import { consultHistory, readScheduledVerdict } from '../../src/engine/workflows/repository/protection/proofs.ts';
 import { readProtection } from '../../src/engine/workflows/repository/protection/status.ts';
 import { readTask, writeTask } from '../../src/engine/workflows/repository/protection/tasks.ts';
 import { nameByTime, nameHistory, writeJson } from '../../src/engine/workflows/repository/record.ts';
@@ -126,6 +131,75 @@ describe('the history of a repository, on built attempts', () => {
     assert.equal((await verdict()).ok, true);
     await begin(HOUR_MS, 9);
     assert.match((await verdict()).detail, /keys of the seal/);
+  });
+
+  describe('a check that has failed', () => {
+    const run = async (results: Record<string, boolean>, mode: Mode = 'scheduled') => {
+      const checks = Object.entries(results).map(([command, ok]) => ({ command, ok }));
+      await recordChecks(store, newAttempt('rehearsal', mode, '1'), checks, await readFailedChecks(store));
+    };
+    async function retireAsAdvised(): Promise<void> {
+      const ids = Array.from((await verdict()).fix!.matchAll(/--retire-check (\w+)/g), ([, id]) => id!);
+      await retireChecks(store, ids, newAttempt('rehearsal', 'manual', '1'), await readScheduledVerdict(store, nowMs));
+    }
+
+    it('is ended by no pass without it, of other checks, or of an earlier point', async () => {
+      await run({ './a.sh hunter2': false, './b.sh': false, './c.sh': true });
+      await add(HOUR_MS, 'passed');
+      await run({ './b.sh': true, './c.sh': true });
+      await run({ './a.sh hunter2': true }, 'point');
+      const { ok, detail } = await verdict();
+      assert.deepEqual([ok, detail.match(/own check \d: \S+sh/g)], [false, ['own check 1: a.sh']]);
+      assert.doesNotMatch([...store.objects].join(), /hunter2/);
+      await run({ './a.sh hunter2': true }, 'manual');
+      assert.equal((await verdict()).ok, true);
+    });
+
+    it('keeps the task of a shipper failed, until it is retired, and counts again if it fails again', async () => {
+      await writeTask(store, 'rehearsal', {
+        ...TIMING,
+        outcome: 'done',
+        detail: '',
+        endedAt: new Date().toISOString(),
+        succeededAt: null,
+        isInHistory: true,
+      });
+      for (const _ of [1, 2]) await run({ false: false });
+      await add(HOUR_MS, 'passed');
+      assert.equal((await judge()).tasks.rehearsal?.outcome, 'failed');
+      const attempt = newAttempt('rehearsal', 'manual', '1');
+      await assert.rejects(retireChecks(store, ['true'], attempt, null), /names no check that has failed/);
+      await retireAsAdvised();
+      assert.equal((await verdict()).ok, true);
+      await run({ false: false });
+      assert.equal((await verdict()).ok, false);
+    });
+
+    it('stays a warning if it was typed', async () => {
+      await run({ false: false }, 'manual');
+      await add(HOUR_MS, 'passed');
+      assert.equal((await verdict()).ok, null);
+    });
+
+    it('also stays if an earlier version has not recorded which it was', async () => {
+      await writeTask(store, 'rehearsal', {
+        ...TIMING,
+        outcome: 'failed',
+        detail: '',
+        endedAt: new Date().toISOString(),
+        succeededAt: null,
+        isInHistory: true,
+      });
+      const begun = newAttempt('rehearsal', 'scheduled', '0.5.0', nameByTime(nowMs - DAY_MS));
+      await writeAttempt(
+        store,
+        withEnding(begun, { outcome: 'failed', detail: '', checks: [{ name: 'check', ok: false }] }),
+      );
+      await add(HOUR_MS, 'passed', 'manual');
+      assert.equal((await verdict()).ok, false);
+      await retireAsAdvised();
+      assert.equal((await verdict()).ok, true);
+    });
   });
 
   describe('the record of an earlier version', () => {

@@ -20,37 +20,10 @@ import { ClusterLink } from '../../src/engine/workflows/repository/shipping/clus
 import { until } from '../helpers/lab.ts';
 import { pause } from '../helpers/pause.ts';
 import { MemoryStore } from './model/memory-store.ts';
+import { makeCluster } from './stand-in-cluster.ts';
 
 const HOUR_MS = 3_600_000;
 const KEEP_ONE = { keep: 1, keepWithinMs: undefined };
-
-/** As with Consul, all of them have the same id by default. */
-function makeCluster(name: string, facts: object = {}): any {
-  const position = { index: 5, term: 1, revision: null };
-  const ask = async (endpoint: string) => ({
-    ...position,
-    endpoint,
-    state: 'serving',
-    isLeader: true,
-    memberId: name,
-    clusterId: 'dc1',
-    ...facts,
-  });
-  const cluster = {
-    kind: 'etcd',
-    endpoints: [name],
-    failure: null as Error | null,
-    ask,
-    askCommit: async (endpoint: string) => ({ state: await ask(endpoint), proof: { index: 5, ageMs: 0 } }),
-    readAddresses: async () => [`${name}:2380`],
-    async withSnapshot(work: any) {
-      if (cluster.failure !== null) throw cluster.failure;
-      const report = { ...position, confState: { voters: [name], learners: [] } };
-      return work({ report, origin: {}, member: name, takenAtMs: Date.now(), isCurrent: true }, () => [Buffer.of(1)]);
-    },
-  };
-  return cluster;
-}
 
 describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
   const cleanups: (() => unknown)[] = [];
@@ -105,6 +78,21 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
     assert.match(await Promise.race([ended, pause(5000).then(() => 'it runs')]), /other-cluster/);
     assert.deepEqual([protector.hasWorked, protector.progress.completeAtMs], [false, 0]);
     assert.deepEqual(listChanged(), before);
+  });
+
+  for (const mode of ['ships', 'snapshots'] as const)
+    it(`writes nothing into a new bucket without a decision about encryption: ${mode}`, async () => {
+      store = new MemoryStore('bucket');
+      assert.match(await start(makeCluster('own'), mode, { isStandby: true }).ended, /unencrypted-bucket/);
+      assert.deepEqual([...store.objects.keys()], []);
+    });
+
+  it('takes the shorter period only where it has no log', async () => {
+    const { untilSaid } = start(makeCluster('own'), 'snapshots', {
+      snapshotEveryMs: 24 * HOUR_MS,
+      snapshotsOnlyEveryMs: HOUR_MS,
+    });
+    await untilSaid(/would lose the writes of up to 1 h 0 min/);
   });
 
   it('takes no snapshot at its start if its own cluster has a recent one', async () => {

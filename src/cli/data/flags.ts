@@ -1,8 +1,10 @@
 import { Args, Flags } from '@oclif/core';
 import { UsageError } from '../../engine/errors.ts';
 import type { ReadOptions } from '../../engine/model/reading.ts';
+import { parsePeriod } from '../../engine/model/retention-period.ts';
 import type { ReplayOptions } from '../../engine/operations/replay/plan.ts';
-import { countFlag, durationFlag, flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
+import type { Retention } from '../../engine/workflows/repository/history/retention.ts';
+import { countFlag, flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
 import { encryptionFlags, keysFrom } from '../flags/encryption.ts';
 
 const repository = flagsIn('REPOSITORY');
@@ -28,6 +30,9 @@ export const repoRestoreFlags = {
 export const repoWriteFlags = {
   repo: repoFlag,
   recipient: repository.texts('<age1...>', 'Encrypt to this public age key (default: the keys of the last snapshot)'),
+  'no-encryption': repository.toggle('Let a new repository in a bucket begin without encryption', {
+    exclusive: ['recipient'],
+  }),
   scratch: repository.text(
     '<dir>',
     'Where a snapshot is verified before it is stored (default: the temporary directory)',
@@ -36,12 +41,27 @@ export const repoWriteFlags = {
 
 export const retentionFlags = {
   keep: countFlag(1, 'Number of intact snapshots to keep, newest first'),
-  'keep-within': durationFlag({ summary: 'Keep enough to restore to any point in this period, such as 7d' }),
+  'keep-within': Flags.string({
+    helpValue: '<period>',
+    summary: 'Period that stays restorable: 7d, 2w, 6mo, 1y',
+    // The text is kept, so that a suggested command repeats it.
+    async parse(text) {
+      parsePeriod(text);
+      return text;
+    },
+  }),
   'remove-unexplained': Flags.boolean({
     summary:
       'Also remove objects that were reported as unexplained, unless they are newer than the newest intact backup',
   }),
 };
+
+/** Returns undefined if nothing is to be pruned. */
+export function readRetention(flags: Values<typeof retentionFlags>): Retention | undefined {
+  const { keep, 'keep-within': period, 'remove-unexplained': removesUnexplained = false } = flags;
+  if ((keep ?? period) === undefined) return undefined;
+  return { keep, keepWithinMs: period === undefined ? undefined : parsePeriod(period), removesUnexplained };
+}
 
 export const serverFlags = {
   binary: replay.text('<file>', 'etcd: program that applies the log (default: ETCD_BINARY, then PATH)'),

@@ -29,10 +29,13 @@ interface ExaminedCluster {
 }
 
 /** @param cluster If it is given, the backups have to be its own. */
-export async function examineRepository(repo: string, cluster?: ExaminedCluster): Promise<Answer<ProtectionReport>> {
+export async function examineRepository(
+  { repo, maxAgeMs }: { repo: string; maxAgeMs: number | undefined },
+  cluster?: ExaminedCluster,
+): Promise<Answer<ProtectionReport>> {
   const store = await openRepository(repo);
   const catalog = await readCatalog(store);
-  const found = await readProtection(store, catalog);
+  const found = await readProtection(store, catalog, maxAgeMs);
   const judged = checkFindings(catalog);
   const missing = checkDirectory(repo);
   const own = [...missing, ...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];

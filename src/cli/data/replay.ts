@@ -62,7 +62,11 @@ export async function planFromFlags(
     ...members.flatMap(({ reading: { report } }) => [report.state?.revision ?? 0, report.revisionAtEnd ?? 0]),
     ...('origin' in backup ? listStoredRevisions(backup.origin.catalog) : []),
   ];
-  return { ...replay, knownRevisions, findings: [...findings, ...backup.findings, ...replay.findings] };
+  const stored =
+    'origin' in backup
+      ? (await import('../../engine/workflows/repository/fetch.ts')).requireNewest(backup, replay.report.to, options)
+      : [];
+  return { ...replay, knownRevisions, findings: [...findings, ...stored, ...replay.findings] };
 }
 
 export type EdgeRow = Awaited<ReturnType<typeof readEdgeRows>>[number];

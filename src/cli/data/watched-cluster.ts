@@ -44,7 +44,10 @@ export async function openWatchedCluster(flags: Flags, expected: Product | undef
     const status = await openStatusReader(product, { ...connection, absentMembers });
     return {
       ...status,
-      ...toBackedUpCluster({ cluster, endpoints, ask: status.ask }, { ...DOWNLOAD, scratch: flags.scratch }),
+      ...toBackedUpCluster(
+        { cluster, endpoints, ask: status.ask, reached: connection },
+        { ...DOWNLOAD, scratch: flags.scratch },
+      ),
       servers: hosts?.servers.map((server) => ({ endpoint: hosts.access.endpoint(server), data: server.data })) ?? [],
       unusable: hosts?.unusable.map(({ error }) => error) ?? [],
       token: connection.token ?? null,

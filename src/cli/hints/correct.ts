@@ -1,6 +1,7 @@
 // Rewrites the operator's own arguments and flags for one command.
 import fs from 'node:fs';
 import { type CommandId, placeholder, type ToolCommand, unquoted, type Word } from '../../engine/model/command.ts';
+import { parsePeriod } from '../../engine/model/retention-period.ts';
 import { looksLikeSecret } from '../../engine/model/secrets.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { orElse } from '../../engine/system/or-else.ts';
@@ -170,10 +171,17 @@ class Draft {
       return;
     }
     if (value !== undefined && flag.options?.includes(value) === false) this.isComplete = false;
-    const shown = value === undefined ? undefined : withoutSecrets([`--${name}`, value])[1];
+    const isUsable = value !== undefined && (name !== 'keep-within' || this.isPeriod(value));
+    const shown = !isUsable ? undefined : withoutSecrets([`--${name}`, value])[1];
     const earlier = this.flags.get(name);
     const before = flag.multiple === true && Array.isArray(earlier) ? earlier : [];
     this.flags.set(name, [...before, shown ?? placeholder('value')]);
+  }
+
+  private isPeriod(text: string): boolean {
+    if (orElse(() => parsePeriod(text), null) !== null) return true;
+    this.notes.push('A period has the units min, h, d, w, mo and y');
+    return false;
   }
 
   private get room(): number {

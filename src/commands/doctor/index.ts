@@ -49,7 +49,8 @@ every endpoint, because each server is asked separately. If no cluster is named 
 containers on this machine and your profiles, each with its command, and exits 2.
 
 With --repo, it says what a disaster would lose now, when a restore was last proven, and what a restore needs. It then
-examines a cluster only if a flag names one.
+examines a cluster only if a flag names one. Without a shipper, the newest snapshot may be twice as old as the usual
+interval between snapshots, or 26 hours if there is none, unless you give --max-age.
 
 An etcd database that is full rejects writes. With --execute, this command defragments one member at a time (the leader
 last) once 70% of the quota is used. If that is not enough, it compacts the history first. It then clears the NOSPACE
@@ -69,6 +70,10 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
   static override flags = {
     log: textFlag('<file>', "Explain a server's log without contacting its cluster; - reads stdin"),
     repo: repoFlag,
+    'max-age': durationFlag({
+      summary: 'With --repo: exit 3 if the newest state is older than this',
+      dependsOn: ['repo'],
+    }),
     'step-timeout': durationFlag({ summary: 'Timeout for each step of --execute (default 5m)' }),
     ...changeFlags,
     ...liveFlags,
@@ -89,15 +94,16 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       return (await this.examineCluster(flags)).answer;
     }
     const { examineRepository, withProtection } = await import('../../cli/data/protection.ts');
-    if (!namesCluster) return examineRepository(repo);
+    const backup = { repo, maxAgeMs: flags['max-age'] };
+    if (!namesCluster) return examineRepository(backup);
     const { answer, ...cluster } = await this.examineCluster(flags).catch(async (error: unknown) => {
       // What the backup holds matters most when no server answers.
-      const backups = await unlessFailed(examineRepository(repo));
+      const backups = await unlessFailed(examineRepository(backup));
       if (backups === null || !(error instanceof UnreachableError)) throw error;
       if (!this.globals.json && !this.globals.quiet) showOnStderr((style) => [...backups.screen(style), '']);
       throw withMoreData(error, { repository: repo, protection: backups.data.protection });
     });
-    return withProtection(answer, await examineRepository(repo, cluster));
+    return withProtection(answer, await examineRepository(backup, cluster));
   }
 
   /** Examines the one server of this machine. If there is no such server, it lists what could be examined. */

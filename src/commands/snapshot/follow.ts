@@ -1,21 +1,34 @@
 import { Args, Flags } from '@oclif/core';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
-import { repoReadFlags, repoWriteFlags, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
+import { readRetention, repoReadFlags, repoWriteFlags, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
+import { readEncryptionChoice, withWaysOn } from '../../cli/data/storing.ts';
 import { loginFlags, openWatchedCluster } from '../../cli/data/watched-cluster.ts';
-import { durationFlag, flagsIn, givenFlags, textFlag, textsFlag, type Values } from '../../cli/flags/common.ts';
+import {
+  durationFlag,
+  flagsIn,
+  givenFlags,
+  globalFlags,
+  textFlag,
+  textsFlag,
+  type Values,
+} from '../../cli/flags/common.ts';
 import { encryptionFlags } from '../../cli/flags/encryption.ts';
+import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags } from '../../cli/flags/rehearsal.ts';
 import { type Answer, StreamCommand } from '../../cli/frame/base-command.ts';
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
+import { command } from '../../engine/model/command.ts';
 import { printable } from '../../engine/model/control-characters.ts';
 import { showSize, showTime } from '../../engine/model/measure-words.ts';
+import { hideSecrets } from '../../engine/model/secrets.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { showDestination } from '../../engine/workflows/repository/destination.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { encryptTo } from '../../engine/workflows/repository/encryption.ts';
+import { KnownPlace } from '../../engine/workflows/repository/known-place.ts';
 import { PinnedStore } from '../../engine/workflows/repository/pinned-store.ts';
 import {
   type ProtectEvent,
@@ -27,7 +40,12 @@ import { openLocalMember } from '../../engine/workflows/repository/shipping/memb
 import { RemoteMembers } from '../../engine/workflows/repository/shipping/remote-members.ts';
 import type { HistoryStart } from '../../engine/workflows/repository/shipping/states.ts';
 
-const SHORTEST_MS = { interval: 50, 'snapshot-every': 1000, 'rehearse-every': 1000 } as const;
+const SHORTEST_MS = {
+  interval: 50,
+  'snapshot-every': 1000,
+  'snapshots-only-every': 1000,
+  'rehearse-every': 1000,
+} as const;
 
 const REASONS: Readonly<Record<HistoryStart, string>> = {
   first: 'there was no log to continue',
@@ -60,22 +78,25 @@ is installed on the servers. Where no log can be read, as with only --endpoint, 
 With a directory, it reads the log of a member on this machine. Run one on each member with --standby, and name the
 endpoints of all members. Only one instance ships at a time, and another takes over when it fails.
 
+A new repository in a bucket needs --recipient or --no-encryption, unless it is for Vault, whose data is sealed.
+
 After a restart, it continues where the repository ends. It keeps trying if a server or the repository does not answer,
 and reads renewed credentials by itself.
 
 With --json, or when the output is a pipe, it prints one line of JSON for each event. --verbose adds each upload.`;
   static override examples = [
-    '--host etcd-1,etcd-2,etcd-3 --repo s3://backups/etcd --snapshot-every 24h --keep-within 7d --rehearse-every 7d',
-    '--statefulset vault/vault --repo s3://backups/vault --recipient age1...',
+    '--host etcd-1,etcd-2,etcd-3 --repo s3://backups/etcd --recipient age1... --snapshot-every 24h',
+    '--statefulset vault/vault --repo s3://backups/vault',
     '/var/lib/etcd --repo /backups/etcd --standby --profile prod # Run this on the host of a member',
   ];
   static override usage = 'snapshot follow [<dir>] --repo <repository> [flags]';
-  static override commonFlags = ['repo', 'host', 'statefulset', 'snapshot-every', 'keep-within', 'rehearse-every'];
+  static override commonFlags = ['repo', 'host', 'statefulset', 'recipient', 'snapshot-every', 'keep-within'];
   static override args = {
     dir: Args.string({ description: 'Data directory of a member on this machine', parse: refuseRemoteDirectory }),
   };
   static override flags = {
     'snapshot-every': durationFlag({ summary: 'Time between snapshots (1h without a log)' }),
+    'snapshots-only-every': durationFlag({ summary: 'Use this period instead where no log can be read' }),
     ...retentionFlags,
     'rehearse-every': durationFlag({ summary: 'Prove a restore on a real server this often' }),
     check: textsFlag(
@@ -97,7 +118,16 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     const { args, flags } = await this.parse(SnapshotFollow);
     checkFlags(flags, args.dir);
     const options = this.readOptions(flags);
-    const store = new PinnedStore(await openRepository(requireRepo(flags)));
+    const repo = requireRepo(flags);
+    const store = new PinnedStore(await openRepository(repo), await KnownPlace.of(repo, options.overrides));
+    const typed = command('snapshot follow', [args.dir], {
+      ...givenFlags(SnapshotFollow.flags, flags),
+      ...givenFlags({ timeout: globalFlags.timeout }, this.globals),
+      check: flags.check?.map(hideSecrets),
+      'unseal-command': hiddenCommand(flags['unseal-command']),
+      'encryption-key-command': hiddenCommand(flags['encryption-key-command']),
+      override: options.overrides,
+    });
     const { stopped, globals } = this;
     this.stopAtTimeout();
 
@@ -115,6 +145,8 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
       try {
         for await (const event of protector.run(stopped))
           if (globals.verbose || event.event !== 'shipped') yield { time: new Date().toISOString(), ...event };
+      } catch (error) {
+        throw withWaysOn(error, typed);
       } finally {
         stopServing?.();
         await link.close();
@@ -129,13 +161,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
   }
 
   private readOptions(flags: FlagValues): ProtectOptions {
-    const {
-      keep,
-      'keep-within': keepWithinMs,
-      'remove-unexplained': removesUnexplained = false,
-      'rehearse-every': everyMs,
-      scratch,
-    } = flags;
+    const { 'rehearse-every': everyMs, scratch } = flags;
     const passedOn = {
       ...givenFlags(proofFlags, flags),
       'token-file': flags['rehearse-token-file'],
@@ -145,10 +171,11 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
       overrides: [...this.checkOverrides(OVERRIDES['snapshot follow'])],
       intervalMs: flags.interval,
       isStandby: flags.standby === true,
-      recipients: flags.recipient,
+      recipients: readEncryptionChoice(flags),
       logsIn: flags['login-role'] !== undefined,
       snapshotEveryMs: flags['snapshot-every'],
-      retention: (keep ?? keepWithinMs) === undefined ? undefined : { keep, keepWithinMs, removesUnexplained },
+      snapshotsOnlyEveryMs: flags['snapshots-only-every'],
+      retention: readRetention(flags),
       rehearsal:
         everyMs === undefined
           ? undefined
@@ -166,7 +193,7 @@ async function refuseRemoteDirectory(word: string): Promise<string> {
 }
 
 function checkFlags(flags: FlagValues, directory: string | undefined): void {
-  for (const name of ['interval', 'snapshot-every', 'rehearse-every'] as const)
+  for (const name of ['interval', 'snapshot-every', 'snapshots-only-every', 'rehearse-every'] as const)
     if ((flags[name] ?? Infinity) < SHORTEST_MS[name])
       throw new UsageError(`--${name} is too short`, `Give at least ${SHORTEST_MS[name]}ms`);
   if (flags.check !== undefined && flags['rehearse-every'] === undefined)

@@ -1,13 +1,14 @@
-import { repoFlag, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
+import { readRetention, repoFlag, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
+import { givenFlags } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, type Executed } from '../../cli/frame/change-command.ts';
-import { capitals, findingLines, head, table } from '../../cli/render/screen.ts';
+import { capitals, findingLines, head, paragraphs, table } from '../../cli/render/screen.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { command } from '../../engine/model/command.ts';
 import { counted, showSize, showTime } from '../../engine/model/measure-words.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
 import type { KeepReason } from '../../engine/workflows/repository/history/retention.ts';
-import { prune, type PruneReport } from '../../engine/workflows/repository/prune.ts';
+import { describeKept, prune, type PruneReport } from '../../engine/workflows/repository/prune.ts';
 
 type PruneData = Omit<PruneReport, 'findings'> & { state: 'preview' | 'done'; repository: string };
 
@@ -27,6 +28,8 @@ only they need. It never removes anything that is needed to restore the newest i
 --keep only if its checksum is correct. It keeps whatever it cannot explain, such as a log without its snapshot, and
 reports that as a finding. It needs no private key, and can run beside snapshot follow.
 
+A period has the units min, h, d, w, mo (31 days) and y (366 days). A bare m is refused, because it is ambiguous.
+
 Without --execute, this command only previews the change.`;
   static override examples = [
     '--repo s3://backups/etcd --keep 3',
@@ -42,31 +45,15 @@ Without --execute, this command only previews the change.`;
 
   protected async execute(): Promise<Answer<Executed<PruneData>>> {
     const { flags } = await this.parse(SnapshotPrune);
-    const { keep, 'keep-within': keepWithinMs, 'remove-unexplained': removesUnexplained, execute: act } = flags;
+    const { execute: act } = flags;
     const repo = requireRepo(flags);
-    if ((keep ?? keepWithinMs) === undefined)
-      throw new UsageError('you did not say what to keep', 'Add --keep <n> or --keep-within <duration>');
-    const period =
-      keepWithinMs === undefined
-        ? undefined
-        : keepWithinMs % 3_600_000 === 0
-          ? `${keepWithinMs / 3_600_000}h`
-          : `${keepWithinMs / 1000}s`;
-    const again = command('snapshot prune', [], {
-      repo,
-      keep,
-      'keep-within': period,
-      'remove-unexplained': removesUnexplained,
-      execute: true,
-    });
+    const retention = readRetention(flags);
+    if (retention === undefined)
+      throw new UsageError('you did not say what to keep', 'Add --keep <n> or --keep-within <period>');
+    const again = command('snapshot prune', [], { repo, ...givenFlags(retentionFlags, flags), execute: true });
     if (act) this.changing(again);
-    const { findings, ...report } = await prune(await openRepository(repo), {
-      keep,
-      keepWithinMs,
-      removesUnexplained,
-      act,
-      progress: this.progress,
-    });
+    const options = { ...retention, act, progress: this.progress };
+    const { findings, ...report } = await prune(await openRepository(repo), options);
     const { objects, bytes } = report.removed;
     const state = act ? 'done' : 'preview';
     return {
@@ -80,6 +67,7 @@ Without --execute, this command only previews the change.`;
           `${counted(objects, 'object')} ${act ? 'removed' : 'to remove'}, ${showSize(bytes)}`,
           repo,
         ),
+        ...paragraphs(style, [['keeps', describeKept(report.kept)]]),
         ...table(style, report.snapshots, [
           { header: 'SNAPSHOT TAKEN', cell: ({ takenAt }) => showTime(takenAt, 'up') },
           { header: 'ENTRY', cell: ({ index }) => index },

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import path from 'node:path';
-import { Args } from '@oclif/core';
-import { givenFlags, textFlag, textsFlag, type Values } from '../../cli/flags/common.ts';
+import { Args, Flags } from '@oclif/core';
+import { givenFlags, REPEATABLE, textFlag, textsFlag, type Values } from '../../cli/flags/common.ts';
 import { keysFrom } from '../../cli/flags/encryption.ts';
 import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
@@ -48,7 +48,8 @@ due.
 
 With --repo, it restores the newest state of a backup repository, log included. The attempt and any damage that it finds
 are added to the repository's history, if you have write access. --before, --until and --timeline choose another state,
-which then does not count as a proof of the newest one.
+which then does not count as a proof of the newest one. A --check that fails there stays failed until the same check
+passes, or until you give it up with --retire-check.
 
 etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows
 only that Vault opens the restored storage. No key is stored.
@@ -68,6 +69,12 @@ because the server program is not installed or Vault stayed sealed.`;
   };
   static override flags = {
     check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy"),
+    'retire-check': Flags.string({
+      ...REPEATABLE,
+      helpValue: '<id>',
+      dependsOn: ['repo'],
+      summary: 'First give up a check that has failed; doctor --repo shows its id',
+    }),
     history: historyFlag('Directory of past drills, where the result is stored'),
     label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),
     ...repoRestoreFlags,
@@ -97,6 +104,7 @@ because the server program is not installed or Vault stayed sealed.`;
       ...givenFlags(SnapshotRehearse.flags, flags),
       'unseal-command': hiddenCommand(flags['unseal-command']),
       'encryption-key-command': hiddenCommand(flags['encryption-key-command']),
+      'retire-check': undefined,
       override: overrides,
     };
     const again = command('snapshot rehearse', [isLocal ? path.resolve(given) : given], repeated);
@@ -143,6 +151,7 @@ because the server program is not installed or Vault stayed sealed.`;
     return {
       options: { ...rehearsalOptions(flags, run), ...shared, checks: flags.check },
       fetch: { ...replayOptions(flags), ...shared, identity, timeline },
+      retired: flags['retire-check'],
     };
   }
 
@@ -156,12 +165,12 @@ because the server program is not installed or Vault stayed sealed.`;
 
   private async rehearseRepository(
     repo: string,
-    { options, fetch }: ReturnType<SnapshotRehearse['readOptions']>,
+    { options, fetch, retired }: ReturnType<SnapshotRehearse['readOptions']>,
     keepFailure: (attempt: Attempt) => void,
   ): Promise<Rehearsed> {
     const { beginRehearsal } = await import('../../cli/data/rehearsal.ts');
     const hasTarget = (fetch.until ?? fetch.beforeMs ?? fetch.timeline) !== undefined;
-    const repository = await beginRehearsal(repo, { tool: this.config.version, hasTarget });
+    const repository = await beginRehearsal(repo, { tool: this.config.version, hasTarget, retired });
     this.isRecording = true;
     const findings: Finding[] = [];
     const openReplay = async () => {
@@ -175,7 +184,7 @@ because the server program is not installed or Vault stayed sealed.`;
         once(this.endedEarly.signal, 'abort').then(() => null),
       ]);
       if (report === null || this.endedBy !== null) throw this.endedEarly.signal.reason;
-      const attempt = await repository.endWith(report);
+      const attempt = await repository.endWith(report, options.checks);
       return { report, findings: [...findings, ...repository.recorder.findings], attempt };
     } catch (error) {
       const attempt = await repository.failWith(this.endedBy ?? error);

@@ -31,6 +31,7 @@ import {
 import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cli/data/replay.ts';
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
 import { findingLines } from '../../cli/render/screen.ts';
+import { ShortfallError } from '../../engine/workflows/repository/shortfall.ts';
 import { explainDenial } from '../../engine/system/denial.ts';
 
 type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
@@ -98,7 +99,16 @@ hosts.`;
       givenFlags(SnapshotRestore.flags, { ...flags, execute: false }),
     );
     const again = withFlags(preview, { override: [...overrides], execute: true });
-    const replay = await planFromFlags(args.snapshot, flags, { progress: this.progress, overrides: [...overrides] });
+    const replay = await planFromFlags(args.snapshot, flags, {
+      progress: this.progress,
+      overrides: [...overrides],
+    }).catch((error: unknown) => {
+      if (!(error instanceof ShortfallError)) throw error;
+      throw withPartialResult(error, {
+        data: null,
+        next: [withFlags(preview, { ...error.flags, override: [...overrides] })],
+      });
+    });
     const edge = replay === undefined ? [] : await readEdgeRows(replay, this.globals.redact);
     if (flags.execute) this.changing(again);
     const request = {

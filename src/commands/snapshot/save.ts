@@ -9,8 +9,9 @@ import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { writeOnHost } from '../../engine/sites/paths/remote-files.ts';
 import { scratchDirectory } from '../../engine/sites/paths/unpack-room.ts';
 import { command, type Command, commandText } from '../../engine/model/command.ts';
-import { outputFlag } from '../../cli/flags/common.ts';
+import { givenFlags, outputFlag } from '../../cli/flags/common.ts';
 import { repoWriteFlags } from '../../cli/data/flags.ts';
+import { listWaysOn, readEncryptionChoice, withWaysOn } from '../../cli/data/storing.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import {
   type DownloadedSnapshot,
@@ -50,7 +51,8 @@ For etcd, the creation time is stored in an unused part of the snapshot file, so
 is copied. The snapshot comes from one of the endpoints that you name, unless they all lag behind another member.
 If an etcd runs on a deleted or replaced database, name its host, so that the file that it has open is copied.
 
-With --repo, the snapshot is stored in a backup repository, together with its time and its cluster.
+With --repo, the snapshot is stored in a backup repository, together with its time and its cluster. A new
+repository in a bucket needs --recipient or --no-encryption, unless it is for Vault, whose data is sealed.
 
 Exits 11 if no majority has confirmed the snapshot, because it may then lack acknowledged writes. It is kept, and
 records that doubt, so it never passes as a recent backup.`;
@@ -69,28 +71,31 @@ records that doubt, so it never passes as a recent backup.`;
   protected async execute(): Promise<Answer<SnapshotSaveReport>> {
     const { flags } = await this.parse(SnapshotSave);
     const options = { timeoutMs: this.globals.timeout, progress: this.progress };
-    const { repo, recipient: recipients, scratch } = flags;
+    const { repo, scratch } = flags;
+    const recipients = readEncryptionChoice(flags);
     if (flags.output !== undefined && (repo ?? recipients) !== undefined)
       throw new UsageError(
-        '-o cannot be combined with --repo or --recipient',
+        '-o cannot be combined with --repo, --recipient or --no-encryption',
         'Save either a file, or into a repository',
       );
     if (repo !== undefined) {
       const overrides = [...this.checkOverrides(OVERRIDES['snapshot save'])];
       const store = await (await import('../../engine/workflows/repository/open.ts')).openRepository(repo);
-      const { saveToRepository } = await import('../../engine/workflows/repository/save.ts');
+      const { saveOnce } = await import('../../engine/workflows/repository/save-once.ts');
       const { toBackedUpCluster } = await import('../../engine/workflows/repository/source.ts');
-      const { record, taken, findings } = await withSource(flags, (source, opened) =>
-        saveToRepository(store, toBackedUpCluster(opened, { ...options, scratch }, source), {
+      const typed = command('snapshot save', [], { ...givenFlags(SnapshotSave.flags, flags), override: overrides });
+      const { record, taken, findings, omission } = await withSource(flags, (source, opened) =>
+        saveOnce(store, toBackedUpCluster(opened, { ...options, scratch }, source), {
           ...options,
           recipients,
           overrides,
         }),
-      );
+      ).catch((error: unknown) => Promise.reject(withWaysOn(error, typed)));
       const { object, bytes, sha256 } = record;
       const stored = { ...taken, path: `${repo}/${object}`, bytes, sha256 };
       const destination = await describeDestination(repo, { recipients: record.recipients });
-      return answer(stored, destination, command('snapshot list', [], { repo }), findings);
+      const [next = command('snapshot list', [], { repo })] = omission === null ? [] : listWaysOn(omission, typed);
+      return answer(stored, destination, next, findings);
     }
     if (flags.output === undefined)
       throw new UsageError(

@@ -84,6 +84,9 @@ export interface KeyChange {
   needs: SnapshotNeed | null;
 }
 
+/** A write that no restore brings back. It is `hidden` if the servers do not list what it has written. */
+export type OmittedWrite = 'listed' | 'hidden';
+
 /** How a product's log is applied to a snapshot, and how it is followed. */
 export interface ReplayRules {
   /** Whether one call of a client can be several entries. */
@@ -96,6 +99,8 @@ export interface ReplayRules {
   needsSnapshot(entry: ReplicatedEntry): boolean;
   /** Whether the tool cannot tell what an entry does. The answer of `needsSnapshot` is then unknown, and not "no". */
   isUndecodable(entry: ReplicatedEntry): boolean;
+  /** Absent if a backup holds everything. */
+  readonly findOmittedWrite?: (entry: ReplicatedEntry) => OmittedWrite | null;
   /** Null if the product has no seal. */
   readonly listKeyChanges: ((entries: Iterable<ReplicatedEntry>) => KeyChange[]) | null;
   /** The form that a command has in the log of a restored member. Null if a restore changes no command. */

@@ -67,6 +67,12 @@ export interface ProductData {
   loadReplayRules(): Promise<ReplayRules>;
   /** @param ask Asks over a new connection, for a product that has no cheaper way. */
   openStatusReader(connection: Connection, ask: StatusReader['ask']): Promise<StatusReader>;
+  /** Data that a cluster can hold, and that no backup of it does. `what` completes "the cluster holds ". */
+  readonly omitted?: {
+    readonly what: string;
+    /** Asks the servers. Null if they do not say. */
+    isHeld(connection: Connection, timeoutMs: number): Promise<boolean | null>;
+  };
   /** Returns a token. Null if the product has no such login. */
   readonly logIn: ((connection: Connection, login: JwtLogin) => Promise<string>) | null;
 }

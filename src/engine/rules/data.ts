@@ -50,6 +50,25 @@ export const REPOSITORY = {
       remedy: 'Check the endpoint. Give each cluster a repository of its own.',
       overrideNote: 'if this cluster has replaced the old one',
     },
+    'unencrypted-bucket': {
+      cause:
+        'A new repository in a bucket would hold the secrets of the cluster in the clear. Vault is exempt, because its data is sealed.',
+      remedy: 'Give a public age key with `--recipient`, or add `--no-encryption`.',
+    },
+    'repository-encrypted': {
+      cause: '`--no-encryption` was given for a repository that holds encrypted backups.',
+      remedy: 'Leave the flag out, or begin another repository.',
+    },
+    'repository-missing': {
+      cause: 'This machine has stored backups in that place before, and it is now empty or holds another repository.',
+      remedy: 'Mount the volume, or put the backups back.',
+      overrideNote: 'if they were removed on purpose',
+    },
+    'partial-backup': {
+      cause: "The cluster holds data that no backup contains, such as keys of etcd's v2 API.",
+      remedy: 'Move that data to the v3 store, and remove it from the v2 store.',
+      overrideNote: 'if that data may be lost',
+    },
     'shipper-running': {
       cause: 'Another `snapshot follow` is writing to the repository.',
       remedy: 'Stop it, or add `--standby` to take over when it fails.',

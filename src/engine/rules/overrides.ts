@@ -15,6 +15,7 @@ const UPGRADE = [
   'no-snapshot',
   'no-lock',
 ] as const;
+const STORE = ['other-cluster', 'repository-missing', 'partial-backup'] as const;
 const APPLY = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
 
 /**
@@ -54,8 +55,8 @@ export const OVERRIDES = {
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'not-isolated'],
   'snapshot restore': ['unverified-snapshot', 'forced-recovery'],
-  'snapshot save': ['other-cluster'],
-  'snapshot follow': ['other-cluster'],
+  'snapshot save': STORE,
+  'snapshot follow': STORE,
   'leader stepdown': ['target-lagging'],
   'upgrade plan': UPGRADE,
   'upgrade run': UPGRADE,

@@ -38,7 +38,7 @@ describe('live: the alerts for backups, in a real Prometheus and in real time', 
     const start = (name: string): RunningShipper => {
       const isProxied = name === 'hanging' || name === 'restarting';
       const env = { ...minio.env, ...(isProxied && { AWS_ENDPOINT_URL_S3: `http://${proxy.address}` }) };
-      const words = ['--standby', '--metrics', addresses[names.indexOf(name)]!];
+      const words = ['--standby', '--no-encryption', '--metrics', addresses[names.indexOf(name)]!];
       const member = { ...store, ...(name === 'without-data' && { directories: [link] }) };
       const shipper = new RunningShipper(member, `s3://backups/${name}`, { words, env });
       cleanups.push(() => shipper.end());

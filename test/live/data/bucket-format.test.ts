@@ -95,7 +95,7 @@ describe('live: a repository in a bucket with versioning', function () {
   });
 
   it('finds a damaged segment by itself, and is whole again after a new snapshot', async () => {
-    const shipper = follow();
+    const shipper = follow('--no-encryption');
     await shipper.event('snapshot');
     for (let n = 0; n < 3; n++) await write().then(() => shipper.catchUp());
     const [damaged] = await listNames(objects, 'recent');

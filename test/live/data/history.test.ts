@@ -281,12 +281,15 @@ describe('live: the history of a repository of etcd', function () {
     await until('the warning', async () => /grep secret-5: exit 1/.test(failing.stdout), 30_000);
     assert.deepEqual(outcomes().slice(0, 2), ['scheduled begun', 'scheduled failed']);
     const { ok, detail, fix } = check('restore', 3);
-    assert.deepEqual([ok, fix], [false, 'Read the log of snapshot follow']);
+    assert.equal(ok, false);
+    assert.match(fix, /^Read the log of snapshot follow/);
     assert.match(detail, /did not pass: --check/);
     history(10);
     await store.put('app/5', 'secret-5');
     await failing.catchUp();
     await failing.interrupt();
+    rehearse(0);
+    assert.match(check('restore', 3).detail, /own check 2: etcdctl.* has not passed since/);
 
     await started(new RunningShipper(store, at('repo'), { words, env })).event('rehearsed');
     await untilMetric('task_failed\\{task="rehearsal"', (failed) => failed === 0);
@@ -370,7 +373,7 @@ describe('live: the history of a repository of etcd', function () {
     const versioning = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
     await minio.ask('PUT', '/backups?versioning', versioning);
     repo = ['--repo', 's3://backups/etcd'];
-    for (const _ of [1, 2]) tool(['snapshot', 'save', ...repo, ...store.words], 0, minio.env);
+    for (const _ of [1, 2]) tool(['snapshot', 'save', ...repo, '--no-encryption', ...store.words], 0, minio.env);
     const words = ['--keep', '1', '--snapshot-every', '24h', '--rehearse-every', '7d'];
     const env = { ...minio.env, ETCD_BINARY: ETCD };
     const shipper = started(new RunningShipper(store, 's3://backups/etcd', { words, env }));

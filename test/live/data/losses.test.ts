@@ -128,9 +128,14 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     await shipper.catchUp();
     shipper.child.kill('SIGSTOP');
     for (const suffix of ['.snap', '.json']) fs.rmSync(at(`repo/${object.replace('.snap', suffix)}`));
-    const lacking = preview();
-    assert.deepEqual(rules(lacking), ['repository-unexplained', 'entries-missing']);
-    assert.equal(lacking.data.asOf.missing.to, await store.appliedIndex());
+    const { error, next } = preview([], 4);
+    assert.match(
+      error!.message,
+      new RegExp(`^log-gap: the cluster had committed up to entry ${await store.appliedIndex()} `),
+    );
+    assert.deepEqual(rules(tool(next[0]!.split(' ').slice(1))), ['repository-unexplained']);
+    assert.equal(tool(['inspect', 'keys', ...repo], 4).error?.rule, 'log-gap');
+    assert.deepEqual(rules(preview(['--replay', at('n1')])).includes('entries-missing'), false);
     shipper.child.kill('SIGCONT');
     await shipper.catchUp();
     assert.equal(await countRestored(), 10);

@@ -32,6 +32,7 @@ async function count({ name, cluster, interval }: (typeof cases)[number]): Promi
     'follow',
     cluster.directories[0]!,
     ...flags,
+    '--no-encryption',
     '--snapshot-every',
     '24h',
     '--keep-within',

@@ -187,7 +187,7 @@ describe('live: etcd in a protected bucket', function () {
   it('ends at its start if its policy leaves out a folder of the log', async () => {
     const policy = readPolicies()[2]!.replace('etcd/recent/', 'etcd/other/');
     const words = ['snapshot', 'follow', cluster.directories[0]!, ...REPO, ...cluster.words, '--timeout', '1m'];
-    shipper = new RunningCli(words, await limitTo(minio, policy));
+    shipper = new RunningCli([...words, '--no-encryption'], await limitTo(minio, policy));
     assert.equal(await shipper.ended, EXIT.refused);
     assert.match(shipper.stderr, /recent\//);
     assert.deepEqual(await listNames(openAsOwner(), 'snapshots'), []);

@@ -82,14 +82,14 @@ export class RealWorld implements World {
 
   async save({ clockErrorMs = 0, overrides = [] as string[] }): Promise<Outcome> {
     const words = overrides.flatMap((rule) => ['--override', rule]);
-    const { error } = await this.tool(['save', ...this.trio.words, ...words], clockErrorMs);
+    const { error } = await this.tool(['save', '--no-encryption', ...this.trio.words, ...words], clockErrorMs);
     assert.ok(error === undefined || error.rule === 'other-cluster', JSON.stringify(error));
     return error === undefined ? 'complete' : 'refused';
   }
 
   async saveLagging(work: () => Promise<void>) {
     const { error, findings } = await whileCutOff(this.trio, work, () =>
-      this.tool(['save', ...this.trio.words, '--cluster-kind', 'etcd']),
+      this.tool(['save', '--no-encryption', ...this.trio.words, '--cluster-kind', 'etcd']),
     );
     assert.ok(error === undefined || error.rule === 'other-cluster', JSON.stringify(error));
     return error === undefined ? findings : null;
@@ -104,7 +104,7 @@ export class RealWorld implements World {
   private async launch(directory: string, clockErrorMs: number): Promise<Shipper> {
     const metrics = `127.0.0.1:${(await freePorts(1))[0]}`;
     const flags = ['--standby', '--interval', '300ms', '--metrics', metrics, '--timeout', '1h', '--json'];
-    const words = ['snapshot', 'follow', directory, ...REPO, ...this.trio.words, ...flags];
+    const words = ['snapshot', 'follow', directory, ...REPO, '--no-encryption', ...this.trio.words, ...flags];
     const env = { ...this.minio.env, ...shiftClock(clockErrorMs) };
     return { process: new RunningCli(words, env), metrics, clockErrorMs, directory };
   }

@@ -168,7 +168,7 @@ export class SimulatedWorld implements World {
       return { state, proof: own === null && state.state === 'serving' ? { index: state.index, ageMs: 0 } : null };
     };
     const link = ClusterLink.fixed({ ...this.source, askCommit });
-    const options = { recipients: undefined, overrides: [], isStandby: true, joinedSegments: JOINED_SEGMENTS };
+    const options = { recipients: [], overrides: [], isStandby: true, joinedSegments: JOINED_SEGMENTS };
     const shipper = { follower: new Follower(new PinnedStore(this.store), link, members, options), clockErrorMs, host };
     this.shippers.push(shipper);
   }

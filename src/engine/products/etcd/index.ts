@@ -114,6 +114,10 @@ const product: Product = {
     loadKeyRules: async () => (await import('./data/keys.ts')).keyRules,
     loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
     openStatusReader: async (connection) => (await import('./live/status-reader.ts')).openStatusReader(connection),
+    omitted: {
+      what: 'keys of the v2 API',
+      isHeld: async (connection, timeoutMs) => (await import('./data/v2-keys.ts')).servesV2Keys(connection, timeoutMs),
+    },
     logIn: null,
   },
   connect: async (connection) => (await import('./live/etcd-cluster.ts')).openEtcdCluster(connection),

@@ -3,7 +3,7 @@ import { RefusedError } from '../../errors.ts';
 import { chooseEnd, describeState } from '../../operations/replay/plan.ts';
 import type { SourceOptions, Sources } from '../../operations/replay/sources.ts';
 import { fetchState, fetchTimeline } from '../repository/fetch-timeline.ts';
-import type { FetchOptions } from '../repository/fetch.ts';
+import { type FetchOptions, requireNewest } from '../repository/fetch.ts';
 import { openSourcesWithDamage, type SourcesWithDamage } from './damaged-sources.ts';
 import { combineSources, type KeySources } from './key-sources.ts';
 
@@ -44,6 +44,7 @@ async function openState(
   const { stream, replayRules } = sources;
   const findings = [...sources.findings];
   const until = chooseEnd(stream, repository.snapshot, replayRules, request, findings);
+  requireNewest(repository, until, request);
   const asOf = describeState({ ...repository, members }, stream, replayRules, until);
   return { ...sources, findings, target: { after: repository.snapshot.report.index ?? 0, until, asOf } };
 }

@@ -61,13 +61,15 @@ export function showDestination(destination: Destination): string {
 }
 
 function showRetention(retention: Destination['retention']): string {
-  if (retention === null) return 'this command removes no backup';
-  const { keep, keepWithinMs } = retention;
-  const kept = [
+  return retention === null ? 'this command removes no backup' : `${showKept(retention)}; older backups are removed`;
+}
+
+/** Returns `the last 7 d and the newest 3 snapshots`. */
+export function showKept({ keep, keepWithinMs }: NonNullable<Destination['retention']>): string {
+  return showList([
     ...(keepWithinMs === null ? [] : [`the last ${showDuration(keepWithinMs).replace(/ 0 \w+$/, '')}`]),
     ...(keep === null ? [] : [`the newest ${counted(keep, 'snapshot')}`]),
-  ];
-  return `${showList(kept)}; older backups are removed`;
+  ]);
 }
 
 function showEncryption({ endpoint, recipients, serverEncryption }: Destination): string {

@@ -46,7 +46,10 @@ export interface FetchedTimeline extends Omit<FetchedBackup, 'origin' | 'damage'
 }
 
 /** Downloads what a restore to the target would use. @throws As `fetchBackup`. */
-export async function fetchState(location: string, options: FetchOptions): Promise<FetchedTimeline> {
+export async function fetchState(
+  location: string,
+  options: FetchOptions,
+): Promise<FetchedTimeline & Pick<FetchedBackup, 'origin'>> {
   const { choice, ...fetched } = await fetchWholeBackup(await openRepository(location), options);
   return {
     ...fetched,

@@ -12,13 +12,14 @@ import type { LogSource } from '../../operations/replay/stream.ts';
 import { readExistingCatalog } from './catalog.ts';
 import type { Damage, DamagedObject } from './damage.ts';
 import { decryptWith, type Transform } from './encryption.ts';
-import { type Choice, chooseRestore, type Target } from './history/target.ts';
+import { type Choice, chooseRestore, describePoint, type Target } from './history/target.ts';
 import type { Backup, Point, Catalog } from './history/types.ts';
 import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
 import { DamagedObjectError, readLog, VanishedError } from './read-log.ts';
 import type { SnapshotRecord } from './record.ts';
 import { parseSegment } from './segment.ts';
+import { ShortfallError } from './shortfall.ts';
 
 export interface FetchOptions extends ReplayTarget, Target, Pick<ReadOptions, 'keys' | 'progress'> {
   /** The file with the private key. */
@@ -125,7 +126,7 @@ export async function chooseAroundDamage<T>(
 
 /**
  * Like `fetchBackup`, for the commands that end at a gap. They report a gap that damage has caused as that damage.
- * @throws {DamagedObjectError}
+ * @throws {DamagedObjectError} @throws {RefusedError} `log-gap`, unless there are other logs, which the caller has to try first.
  */
 export async function fetchWholeBackup(store: ObjectStore, options: FetchOptions): ReturnType<typeof fetchBackup> {
   const errors: DamagedObjectError[] = [];
@@ -133,9 +134,36 @@ export async function fetchWholeBackup(store: ObjectStore, options: FetchOptions
     throw error instanceof RefusedError && error.rule === 'log-gap' ? (errors[0] ?? error) : error;
   });
   const [{ lastIndex, shippedTo }] = fetched.choice.backups;
-  const wantsNewest = options.until === undefined && options.beforeMs === undefined && options.hasOtherLogs !== true;
-  if (errors[0] !== undefined && wantsNewest && lastIndex < shippedTo) throw errors[0];
+  if (!wantsNewest(options) || options.hasOtherLogs === true) return fetched;
+  if (errors[0] !== undefined && lastIndex < shippedTo) throw errors[0];
+  requireNewest(fetched, lastIndex, options);
   return fetched;
+}
+
+function wantsNewest({ until, beforeMs }: Target): boolean {
+  return until === undefined && beforeMs === undefined;
+}
+
+/**
+ * Returns the findings of a backup, without one about entries that other logs have supplied.
+ * @param reached The last entry that all sources together reach.
+ * @throws {RefusedError} `log-gap`, if no target was given, and the cluster is known to have come further.
+ */
+export function requireNewest(
+  { knownEnd, findings, origin }: Pick<FetchedBackup, 'knownEnd' | 'findings' | 'origin'>,
+  reached: number,
+  target: Target,
+): Finding[] {
+  const lost = findings.find(({ rule }) => rule === 'earlier-history' && target.timeline === undefined);
+  const flags = { until: reached, timeline: origin.catalog.timelines.length > 1 ? origin.backup.timeline : undefined };
+  if (wantsNewest(target) && lost !== undefined)
+    throw new ShortfallError(`the newest timeline cannot be restored: ${lost.message}`, flags);
+  if (wantsNewest(target) && reached < knownEnd.index)
+    throw new ShortfallError(
+      `the cluster had committed up to ${describePoint(knownEnd)}, and what is left ends at entry ${reached}`,
+      flags,
+    );
+  return findings.filter(({ rule }) => rule !== 'entries-missing');
 }
 
 /** The directory exists until this process ends. */

@@ -1,6 +1,7 @@
 import crypto from 'node:crypto';
 import { UnreachableError, UsageError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
+import { IDENTITY, type KnownPlace, readOccupant } from './known-place.ts';
 import {
   type Chunks,
   type ListedObject,
@@ -9,9 +10,7 @@ import {
   readObject,
   type Removal,
 } from './object-store.ts';
-import { SNAPSHOTS } from './record.ts';
 
-const IDENTITY = 'identity';
 const CONTENT = Buffer.from('A running backup recognises its repository by the name of this file.\n');
 /** A lifecycle rule of a bucket removes objects by their age. */
 const REWRITE_MS = 6 * 3_600_000;
@@ -27,7 +26,11 @@ export class PinnedStore implements ObjectStore {
   private writtenAt = -Infinity;
   private isEncrypted = false;
 
-  constructor(private readonly store: ObjectStore) {
+  /** @param known Carries that over to the next process on this machine. */
+  constructor(
+    private readonly store: ObjectStore,
+    readonly known?: KnownPlace,
+  ) {
     this.location = store.location;
     this.isBucket = store.isBucket === true;
   }
@@ -60,29 +63,37 @@ export class PinnedStore implements ObjectStore {
       await unlessFailed(this.writeIdentity());
     }
     await this.store.put(name, content);
+    if (/\.snap(?:\.age)?$/.test(name)) this.remember();
   }
 
   remove(names: readonly string[]): Promise<Removal> {
     return this.store.remove(names);
   }
 
-  /** @throws {UnreachableError} If the repository is not the one that was there before. */
+  /** @throws {UnreachableError} If the repository is not the one that was there before. @throws {RefusedError} `repository-missing`. */
   async check(): Promise<void> {
     if (this.identity === null) return this.pin();
     if ((await readObject(this.store, this.identity, CONTENT.length)) !== null) return;
     throw new UnreachableError(
       `the repository ${this.location} has vanished, or was replaced by another`,
-      'Mount it or put it back, and the backup continues by itself. To begin a new repository there, restart this command',
+      'Mount it or put it back, and the backup continues by itself. To begin a new repository there, restart this command once with --override repository-missing',
     );
   }
 
   private async pin(): Promise<void> {
-    let newest: string | null = null;
-    for await (const { name } of this.store.list(SNAPSHOTS)) if (/\.snap(?:\.age)?$/.test(name)) newest = name;
-    this.isEncrypted ||= newest?.endsWith('.age') === true;
-    for await (const { name } of this.store.list(IDENTITY)) this.identity ??= name;
+    const found = await readOccupant(this.store);
+    this.known?.check(found);
+    const { identities, newestSnapshot } = found;
+    this.isEncrypted ||= newestSnapshot?.endsWith('.age') === true;
+    this.identity ??= identities[0] ?? null;
+    if (newestSnapshot === null) return;
     // A repository that is full takes no identity, and can still be pruned.
-    if (this.identity === null && newest !== null) await unlessFailed(this.writeIdentity());
+    if (this.identity === null) await unlessFailed(this.writeIdentity());
+    this.remember();
+  }
+
+  private remember(): void {
+    this.known?.remember(this.identity === null ? [] : [this.identity]);
   }
 
   /** Two processes that begin at once each write their own, so neither overwrites that of the other. */

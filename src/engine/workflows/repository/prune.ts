@@ -1,10 +1,12 @@
 import { RefusedError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { type Finding, finding } from '../../model/finding.ts';
+import { showTime } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import { readExistingCatalog } from './catalog.ts';
 import { type Cleared, firstRecent, readCleared, recordCleared } from './cleared.ts';
 import { type DamagedObject, recordDamage } from './damage.ts';
+import { showKept } from './destination.ts';
 import { UNFINISHED } from './directory-store.ts';
 import { isExpired } from './history/logs.ts';
 import { type KeepReason, planPrune, type PrunePlan, type Retention } from './history/retention.ts';
@@ -28,6 +30,8 @@ export interface PruneOptions extends Retention {
 }
 
 export interface PruneReport {
+  /** What was asked for, and the time of the oldest snapshot that stays and is not known to be damaged. */
+  readonly kept: { keep: number | null; keepWithinMs: number | null; oldestAt: string };
   readonly snapshots: { object: string; takenAt: string; index: number; keptFor: KeepReason | null }[];
   readonly removed: { objects: number; bytes: number };
   /** The number of segments that were joined into larger objects. */
@@ -84,7 +88,16 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     const { object, takenAt, index } = backup.record;
     return { object, takenAt, index, keptFor: plan.kept.get(backup) ?? null };
   });
-  return { snapshots, removed, joined, findings };
+  const { keep = null, keepWithinMs = null } = options;
+  const times = [...plan.kept].flatMap(([backup, reason]) =>
+    backup.defect === null && reason !== 'damaged' ? [backup.fromMs] : [],
+  );
+  const kept = { keep, keepWithinMs, oldestAt: new Date(Math.min(...times)).toISOString() };
+  return { kept, snapshots, removed, joined, findings };
+}
+
+export function describeKept(kept: PruneReport['kept']): string {
+  return `${showKept(kept)}; the oldest time that stays is ${showTime(kept.oldestAt, 'up')}`;
 }
 
 /** If the bucket refuses that, the backups that it keeps must not stay hidden by the journal. */

@@ -32,6 +32,8 @@ export const RECORD = z.object({
   bytes: count,
   sha256: z.string(),
   recipients: z.array(z.string()),
+  /** Set if it has no recipients because of `--no-encryption`. */
+  isPlainByChoice: z.boolean().optional(),
   takenAt: z.iso.datetime(),
   product: z.string(),
   /** Set if the servers run a fork of the product. */

@@ -1,5 +1,5 @@
 import crypto from 'node:crypto';
-import { RefusedError, UnreachableError, UsageError } from '../../errors.ts';
+import { RefusedError, UnreachableError } from '../../errors.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
 import { SEE_MEMBERS, unlessFailed } from '../../live/failures.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -7,8 +7,9 @@ import { showTime } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import { type DownloadedSnapshot, warnIfUnconfirmed } from '../../operations/snapshot/save.ts';
 import { readCatalog } from './catalog.ts';
+import { chooseRecipients, type EncryptionChoice } from './encryption-choice.ts';
 import { encryptTo } from './encryption.ts';
-import { type Admitted, findKnownRecord, judgeSnapshot } from './history/admission.ts';
+import { type Admitted, judgeSnapshot } from './history/admission.ts';
 import { describeUnplaced } from './history/findings.ts';
 import { mayBeRefused, type Observed, type Placement } from './history/placement.ts';
 import { describePoint } from './history/target.ts';
@@ -31,8 +32,8 @@ import { writeReplaceable } from './replaceable.ts';
 import { type BackedUpCluster, STATUS_MS } from './source.ts';
 
 export interface SaveOptions {
-  /** By default, those of the newest snapshot, so that an encrypted repository stays encrypted. */
-  readonly recipients: readonly string[] | undefined;
+  /** Without any, those of the repository are used, so that an encrypted one stays encrypted. */
+  readonly recipients: EncryptionChoice;
   readonly overrides: readonly string[];
   readonly progress?: Progress;
   /** Stores nothing that no majority has confirmed. A shipper never does. */
@@ -103,6 +104,7 @@ export async function saveToRepository(
         options.progress?.(bytes, taken.bytes, object),
       )),
       recipients,
+      ...(recipients.length === 0 && isPlainByChoice(catalog, options) && { isPlainByChoice: true }),
       takenAt: new Date(taken.takenAtMs).toISOString(),
       ...facts,
       fork: taken.report.fork,
@@ -156,16 +158,12 @@ function describeCluster(
   };
 }
 
-function nameObject(name: string, recipients: readonly string[]): string {
-  return `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
+function isPlainByChoice({ backups }: Catalog, { recipients }: SaveOptions): boolean {
+  return recipients !== undefined || backups.some(({ record }) => record.isPlainByChoice === true);
 }
 
-/** @throws {UsageError} If the repository is encrypted, and the record that names the keys is lost. */
-export function chooseRecipients(catalog: Catalog, given: readonly string[] | undefined): string[] {
-  const recipients = given ?? findKnownRecord(catalog)?.recipients;
-  if (recipients === undefined && [...catalog.contents.sizes.keys()].some((name) => name.endsWith('.age')))
-    throw new UsageError('the repository is encrypted, and no record names its keys', 'Name them with --recipient');
-  return [...(recipients ?? [])];
+function nameObject(name: string, recipients: readonly string[]): string {
+  return `${SNAPSHOTS}/${name}.snap${recipients.length === 0 ? '' : '.age'}`;
 }
 
 /** Credentials that may only take snapshots do not show it. */

@@ -2,6 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { LiveCluster } from '../../live/cluster.ts';
+import type { Connection } from '../../live/connection.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import type { StatusReader } from '../../live/status-reader.ts';
 import type { Progress } from '../../model/reading.ts';
@@ -16,12 +17,19 @@ export interface BackedUpCluster extends Pick<StatusReader, 'ask'> {
   readonly endpoints: readonly string[];
   /** Empty if the credentials may only take snapshots. */
   readAddresses(): Promise<string[]>;
+  /** For the questions that only one product has. A drill, which wrote all the data itself, has none. */
+  readonly reached?: Connection | undefined;
   /** Takes a snapshot and decodes all of it. Its content can be read until `work` has ended. */
   withSnapshot<T>(work: (taken: DownloadedSnapshot, read: () => Chunks) => Promise<T>): Promise<T>;
 }
 
 export function toBackedUpCluster(
-  { cluster, endpoints, ask }: { cluster: LiveCluster } & Pick<BackedUpCluster, 'endpoints' | 'ask'>,
+  {
+    cluster,
+    endpoints,
+    ask,
+    reached,
+  }: { cluster: LiveCluster } & Pick<BackedUpCluster, 'endpoints' | 'ask' | 'reached'>,
   options: { scratch?: string | undefined; timeoutMs?: number | undefined; silenceMs?: number; progress?: Progress },
   source: SnapshotSource = cluster,
 ): BackedUpCluster {
@@ -33,6 +41,7 @@ export function toBackedUpCluster(
       const list = await unlessFailed(cluster.memberList({ timeoutMs: STATUS_MS }));
       return list?.members.flatMap(({ addresses }) => addresses) ?? [];
     },
+    reached,
     withSnapshot: (work) =>
       withBackupScratch(options.scratch, 'snapshot', async (scratch) => {
         const file = path.join(scratch, 'snapshot');

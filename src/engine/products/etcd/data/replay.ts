@@ -12,6 +12,7 @@ import { readRenewTime } from './objects.ts';
 import { decodeRequests } from './requests.ts';
 import { applyInScratch, type ScratchProgram } from './scratch-server.ts';
 import { openRemoteTail, openTail } from './tail.ts';
+import { findV2Write } from './v2-keys.ts';
 
 /** A new cluster has this version until its members have agreed on theirs. */
 const FIRST_VERSION = '3.0';
@@ -23,6 +24,7 @@ export const replayRules: ReplayRules = {
   readTime: readRenewTime,
   needsSnapshot: (entry) => readVersion(entry) !== null || isForcedRemoval(entry),
   isUndecodable,
+  findOmittedWrite: findV2Write,
   listKeyChanges: null,
   compareWithLog,
   openTail,

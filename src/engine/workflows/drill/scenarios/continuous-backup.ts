@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { InspectorError } from '../../../errors.ts';
 import { commandText } from '../../../model/command.ts';
+import { findObjectStoreScheme } from '../../../model/repository-location.ts';
 import { productNamed } from '../../../products/index.ts';
 import { freePorts } from '../../../system/free-ports.ts';
 import { openStatusReader } from '../../../sites/endpoints/ask-endpoint.ts';
@@ -133,7 +134,8 @@ async function shipUntilCutOff(stage: DrillStage, repository: DrillRepository): 
   const { scratch, signal } = stage.options;
   const [member, connection] = [await stage.follower(), stage.connection()];
   const recipients = stage.file.encrypt === true ? [await createKey(stage)] : [];
-  const flags = { repo: repository.location, recipient: recipients, ...stage.flags };
+  const isPlainBucket = recipients.length === 0 && findObjectStoreScheme(repository.location) !== null;
+  const flags = { repo: repository.location, recipient: recipients, 'no-encryption': isPlainBucket, ...stage.flags };
   const status = await openStatusReader(productNamed(stage.kind), connection);
   const tooLate = new AbortController();
   const timer = setTimeout(() => tooLate.abort(), CALL_MS);

@@ -69,7 +69,8 @@ const EVIDENCE = z.object({
   server: z.string().optional(),
   restoreMs: z.number().optional(),
   phases: z.array(z.object({ name: z.string(), ok: z.boolean(), atMs: z.number(), durationMs: z.number() })).optional(),
-  checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable() })).optional(),
+  /** `id` identifies a check of the operator's. */
+  checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable(), id: z.string().optional() })).optional(),
   /** What a verification has read. */
   read: z.object({ snapshots: count, segments: count, undecrypted: count }).optional(),
   /** Where a drill restores the backup, and what only its report needs. */

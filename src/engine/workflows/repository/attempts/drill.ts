@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { InspectorError, RefusedError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
-import { FINISHED_CHECK } from '../../../model/drill-names.ts';
+import { FINISHED_CHECK, OWN_CHECK_PREFIX } from '../../../model/drill-names.ts';
 import type { DrillRecord, DrillRestore } from '../../../model/drill-record.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -43,6 +43,7 @@ export async function beginDrillAttempt(store: ObjectStore, options: DrillAttemp
   const attempt = newAttempt('drill', isChosenPoint ? 'point' : 'manual', tool);
   const recorder = new Recorder(store, { ...attempt, content: attempt.content && { ...attempt.content, place } });
   await recorder.begin();
+  await recorder.readFailedChecks();
   // It is read before the download, so that a proof is never credited to a later change.
   const catalog = await unlessFailed(readCatalog(store));
   return {
@@ -52,6 +53,8 @@ export async function beginDrillAttempt(store: ObjectStore, options: DrillAttemp
     },
     async end(record, outcome, damage = [], error) {
       await recorder.noteDamage({ damaged: damage });
+      const own = record.checks.filter(({ name }) => name.startsWith(OWN_CHECK_PREFIX));
+      await recorder.noteChecks(own.map(({ name, ok }) => ({ command: name.slice(OWN_CHECK_PREFIX.length), ok })));
       await recorder.end({
         outcome,
         detail: outcome === 'passed' ? 'the backup was restored' : explainFailure(record, outcome, damage, error),

@@ -9,7 +9,7 @@ import {
   UnreadableError,
   UsageError,
 } from '../../../errors.ts';
-import { resultOrError } from '../../../live/failures.ts';
+import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { recordDamage } from '../damage.ts';
@@ -17,12 +17,14 @@ import type { ObjectStore } from '../object-store.ts';
 import { SNAPSHOTS } from '../record.ts';
 import { LOG } from '../segment.ts';
 import { type Attempt, type Ending, withEnding } from './attempt.ts';
+import { type CheckResult, type FailedCheck, readFailedChecks, recordChecks } from './failed-checks.ts';
 import { writeAttempt } from './objects.ts';
 
 export class Recorder {
   /** Why something could not be written. */
   private failure: InspectorError | null = null;
   private hasWritten = false;
+  private failedChecks: readonly FailedCheck[] = [];
   private ending: Promise<Attempt> | null = null;
 
   constructor(
@@ -45,6 +47,15 @@ export class Recorder {
 
   async noteDamage(found: Parameters<typeof recordDamage>[1]): Promise<void> {
     if (found.damaged.length + (found.intact?.length ?? 0) > 0) await this.write(() => recordDamage(this.store, found));
+  }
+
+  /** Call it before the download, so that a pass is never credited to a later failure. */
+  async readFailedChecks(): Promise<void> {
+    this.failedChecks = (await unlessFailed(readFailedChecks(this.store))) ?? [];
+  }
+
+  async noteChecks(results: readonly CheckResult[]): Promise<void> {
+    if (results.length > 0) await this.write(() => recordChecks(this.store, this.attempt, results, this.failedChecks));
   }
 
   /** Only the first ending counts. */
@@ -76,7 +87,7 @@ function classify(error: unknown): string {
 }
 
 /** It is asked before each write, because a volume can be unmounted meanwhile. */
-async function requireRepository(store: ObjectStore): Promise<void> {
+export async function requireRepository(store: ObjectStore): Promise<void> {
   for (const folder of [SNAPSHOTS, LOG])
     for await (const _ of store.list(folder, '', { pageSize: 1 })) return requireOwner(store, folder);
   throw new UsageError(`${store.location} holds no backup`, '');

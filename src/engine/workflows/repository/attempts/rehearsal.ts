@@ -13,6 +13,7 @@ import { DamagedObjectError } from '../read-log.ts';
 import { confirmDamage } from '../verify.ts';
 import { type Attempt, type Ending, type Evidence, OWN_CHECK } from './attempt.ts';
 import { findBasis } from './basis.ts';
+import { identifyCheck } from './failed-checks.ts';
 import { type Recorder, toEnding } from './recorder.ts';
 
 /** Without a target, these say that the repository has lost a part of its newest state. */
@@ -40,6 +41,7 @@ export class RepositoryRehearsal {
   /** @throws {CorruptDataError} If the newest state is wanted, and damage hides it. @throws {RefusedError} `log-gap`. */
   async openReplay(options: FetchOptions & ReplayOptions): Promise<Replay> {
     const catalog = (this.catalog = await readCatalog(this.store));
+    await this.recorder.readFailedChecks();
     this.isLost = catalog.backups.length === 0;
     let fetched: FetchedBackup | undefined;
     try {
@@ -59,9 +61,13 @@ export class RepositoryRehearsal {
     }
   }
 
-  async endWith(report: SnapshotRehearsal): Promise<Attempt> {
+  /** @param commands Those of `--check`, in the order in which they have run. */
+  async endWith(report: SnapshotRehearsal, commands: readonly string[] = []): Promise<Attempt> {
     const { snapshot, server, restoreMs, phases, checks } = report;
     const backup = this.findBackup(snapshot.path);
+    const own = checks.filter(({ name }) => name === OWN_CHECK);
+    const results = own.map(({ ok }, at) => ({ command: commands[at] ?? '', ok }));
+    await this.recorder.noteChecks(results);
     return this.recorder.end({
       ...judgeReport(report, this.recorder.attempt),
       ...(await this.describeBackup(backup)),
@@ -70,7 +76,10 @@ export class RepositoryRehearsal {
       server: server ?? undefined,
       restoreMs: restoreMs ?? undefined,
       phases: phases.map(({ name, ok, atMs, durationMs }) => ({ name, ok, atMs, durationMs })),
-      checks: checks.map(({ name, ok }) => ({ name, ok })),
+      checks: checks.map((check) => {
+        const command = results[own.indexOf(check)]?.command;
+        return { name: check.name, ok: check.ok, ...(command !== undefined && { id: identifyCheck(command) }) };
+      }),
     });
   }
 

@@ -1,8 +1,10 @@
 // The checks of `doctor --repo` that judge the history of rehearsals and verifications.
+import { commandText, placeholder } from '../../../model/command.ts';
 import { type DoctorCheck, good, warning, wrong } from '../../../model/doctor-check.ts';
 import { showDuration, showTime } from '../../../model/measure-words.ts';
 import { type Attempt, describeOutcome, OWN_CHECK, startOf } from '../attempts/attempt.ts';
 import type { Standing } from '../attempts/standing.ts';
+import { timeInName } from '../record.ts';
 import type { Proofs } from './proofs.ts';
 import { GRACE_MS } from './tasks.ts';
 
@@ -17,17 +19,37 @@ interface Context {
   /** Whether the newest restore lacks something now. */
   readonly isWeak: boolean;
   readonly nowMs: number;
+  readonly repo: string;
+  readonly isEncrypted: boolean;
 }
 
 export function checkProof(proofs: Proofs, context: Context): DoctorCheck {
   const { failedDrill } = proofs;
-  const check = judgeProofs(proofs, context);
+  const check = addFailedChecks(judgeProofs(proofs, context), proofs, context);
   const drills = failedDrill
     ? [`The restore drill, ${describeStart(failedDrill)}, ${describeOutcome(failedDrill)}`]
     : [];
   const detail = [check.detail, ...listAsides(proofs), ...drills].join('. ');
   if (failedDrill === null || check.ok !== true) return { ...check, detail };
   return warning(check.name, detail, 'Remove the cause, and run the drill again');
+}
+
+/** A scheduled check states what the backup has to do. One that was typed may only have a mistake, so it is a warning. */
+function addFailedChecks(check: DoctorCheck, { failedChecks }: Proofs, { repo, isEncrypted }: Context): DoctorCheck {
+  if (failedChecks.length === 0) return check;
+  const failures = failedChecks.map(
+    ({ id, label, attempt }) =>
+      `The check ${id} (${label}) failed at ${showTime(timeInName(attempt))}, and has not passed since`,
+  );
+  const retire = commandText('snapshot rehearse', [], {
+    repo,
+    identity: isEncrypted ? placeholder('file') : undefined,
+    'retire-check': [...new Set(failedChecks.map(({ id }) => id))],
+  });
+  const isScheduled = failedChecks.some(({ mode }) => mode === 'scheduled');
+  const first = check.ok === false ? check.fix : isScheduled ? READ_THE_LOG : 'Check the command';
+  const fix = `${first}. Only a pass of the same --check ends this. If that check no longer applies, run: ${retire}`;
+  return (check.ok === false || isScheduled ? wrong : warning)(check.name, [check.detail, ...failures].join('. '), fix);
 }
 
 function judgeProofs(proofs: Proofs, { everyMs, isWeak, nowMs }: Context): DoctorCheck {

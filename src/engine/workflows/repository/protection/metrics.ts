@@ -62,6 +62,9 @@ export async function serveMetrics(address: string, protector: Protector): Promi
     gauge('snapshots_only', '1 if no log can be read, so that only snapshots are stored', () =>
       Number(protector.isSnapshotsOnly),
     ),
+    gauge('partial', '1 while the cluster holds data that no backup does, unless that was accepted', () =>
+      Number(protector.isPartial),
+    ),
     gauge('token_in_danger', '1 if the token has ended, or will soon and cannot be renewed', () =>
       Number(tokens.isInDanger),
     ),

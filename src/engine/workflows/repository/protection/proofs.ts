@@ -9,6 +9,7 @@ import {
   withEnding,
 } from '../attempts/attempt.ts';
 import { type Basis, findBasis, findChange, findLastHistory } from '../attempts/basis.ts';
+import { type FailedCheck, readFailedChecks } from '../attempts/failed-checks.ts';
 import { findAttempt, writeAttempt } from '../attempts/objects.ts';
 import { readStanding, type Standing } from '../attempts/standing.ts';
 import type { Catalog } from '../history/types.ts';
@@ -23,6 +24,8 @@ export interface Proofs extends Standing {
   readonly provenMs: number;
   /** Why it does not count. */
   readonly change: string | null;
+  /** The operator's checks that have failed, and have neither passed nor been retired since. */
+  readonly failedChecks: readonly FailedCheck[];
 }
 
 /** @param mode If given, only the attempts of that mode count. */
@@ -37,7 +40,15 @@ export async function readProofs(
   const standing = await readStanding(store, 'rehearsal', nowMs, listOlderAttempts(task, catalog, basis), mode);
   const { passed } = standing;
   const change = passed && findChange(passed.content?.basis, basis);
-  return { ...standing, change, provenMs: passed !== null && change === null ? startOf(passed) : 0 } satisfies Proofs;
+  const { verdict } = standing;
+  const scheduled = task === null || verdict?.mode === 'scheduled' ? verdict : await readScheduledVerdict(store, nowMs);
+  const failedChecks = await readFailedChecks(store, scheduled?.mode === 'scheduled' ? scheduled : null);
+  const provenMs = passed !== null && change === null ? startOf(passed) : 0;
+  return { ...standing, change, provenMs, failedChecks } satisfies Proofs;
+}
+
+export async function readScheduledVerdict(store: ObjectStore, nowMs: number): Promise<Attempt | null> {
+  return (await readStanding(store, 'rehearsal', nowMs, [], 'scheduled')).verdict;
 }
 
 /** The rehearsals that an earlier version has kept only in the record of its task, the newest first. */
@@ -72,12 +83,14 @@ export function toTaskOutcome(outcome: Outcome): TaskRecord['outcome'] {
 }
 
 /** The last result, as the record of a task has it. An attempt without a verdict does not hide a failure before it. */
-export function toTaskResult({ last, verdict, provenMs }: Proofs): Consultation['last'] {
+export function toTaskResult({ last, verdict, provenMs, failedChecks }: Proofs): Consultation['last'] {
   const shown = verdict !== null && verdict.outcome !== 'passed' ? verdict : last;
   if (shown === null) return null;
+  const failed = shown.outcome === 'passed' ? failedChecks.find(({ mode }) => mode === 'scheduled') : undefined;
+  const detail = shown.content?.detail ?? `it ${describeOutcome(shown)}`;
   return {
-    outcome: toTaskOutcome(shown.outcome),
-    detail: shown.content?.detail ?? `it ${describeOutcome(shown)}`,
+    outcome: failed === undefined ? toTaskOutcome(shown.outcome) : 'failed',
+    detail: failed === undefined ? detail : `the check ${failed.id} has not passed since it failed`,
     endedAt: new Date(endOf(shown)).toISOString(),
     succeededAt: provenMs === 0 ? null : new Date(provenMs).toISOString(),
     isInHistory: true,

@@ -6,12 +6,14 @@ import { showDuration } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
 import { sleep } from '../../../system/wait.ts';
 import { type Destination, describeDestination } from '../destination.ts';
+import { chooseRecipients } from '../encryption-choice.ts';
 import { findKnownRecord } from '../history/admission.ts';
 import type { Retention } from '../history/retention.ts';
 import { isFuture, isUsable } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
+import { lookForOmission } from '../omission.ts';
 import type { PinnedStore } from '../pinned-store.ts';
-import { chooseRecipients, saveToRepository } from '../save.ts';
+import { saveToRepository } from '../save.ts';
 import type { ClusterLink } from '../shipping/cluster-link.ts';
 import { Follower, type FollowEvent, type FollowOptions, isMistake } from '../shipping/follow.ts';
 import type { MemberChoice } from '../shipping/member.ts';
@@ -31,6 +33,7 @@ const ASK_OWNER_MS = 60_000;
 const SNAPSHOTS_ALONE_MS = 3_600_000;
 /** A store that damages every snapshot must not be sent one after the other. */
 const REPLACE_MS = 30_000;
+const ASK_OMISSION_MS = 60_000;
 const PRUNE_MS = 86_400_000;
 const RETRY_MS = { snapshot: 5000, prune: 60_000, rehearsal: 15 * 60_000 } as const;
 /** A task gets this long to end after a stop. All of them can be interrupted anywhere. */
@@ -38,6 +41,8 @@ const END_MS = 3000;
 
 export interface ProtectOptions extends FollowOptions {
   readonly snapshotEveryMs: number | undefined;
+  /** Takes the place of `snapshotEveryMs` where no log can be read. */
+  readonly snapshotsOnlyEveryMs?: number | undefined;
   /** Nothing is pruned without it. */
   readonly retention: Retention | undefined;
   readonly rehearsal: RehearsalPlan | undefined;
@@ -56,6 +61,8 @@ export class Protector {
   readonly scheduler: Scheduler;
   readonly tokens: TokenKeeper;
   readonly view: RepositoryView;
+  /** Whether the cluster holds data that no backup does, and nobody has accepted that. */
+  isPartial = false;
 
   private readonly events = new Readable({ objectMode: true, read() {} });
   private readonly ending = new AbortController();
@@ -69,6 +76,8 @@ export class Protector {
   /** Until the backups are known to be of this cluster, they do not count, and nothing is pruned or recorded. */
   private isOwner = false;
   private ownerQuestion = { at: 0, pauseMs: TICK_MS };
+  /** When the servers were last asked about omitted data, by the monotonic clock. */
+  private omissionAt = -Infinity;
   private rehearsing: Promise<void> | null = null;
   private readonly failures: unknown[] = [];
 
@@ -179,6 +188,8 @@ export class Protector {
     if (!this.hasLookedForLacks) await unlessFailed(this.announceLacks());
     if (!this.follower.hasWorked) return;
     if (!this.isOwner) await unlessFailed(this.askForOwner());
+    this.report('place', this.store.known?.problem);
+    if (this.isOwner) await unlessFailed(this.watchOmission());
     if (this.isOwner) await unlessFailed(this.view.look());
     for (const task of tasks) {
       if (!this.mayStart(task) || this.ending.signal.aborted) continue;
@@ -187,6 +198,22 @@ export class Protector {
       if (task.name !== 'rehearsal') await work;
       else this.rehearsing = work.catch((error: unknown) => this.fail(error)).finally(() => (this.rehearsing = null));
     }
+  }
+
+  /** The rest of the data is still backed up, and the repository says what is not. */
+  private async watchOmission(): Promise<void> {
+    const { shipper } = this.follower;
+    const written = shipper.omitted;
+    const pauseMs = written === null || this.isPartial ? ASK_OMISSION_MS : 5 * TICK_MS;
+    if (performance.now() - this.omissionAt < pauseMs) return;
+    this.omissionAt = performance.now();
+    using borrowed = await this.link.borrow();
+    const look = await lookForOmission(this.store, borrowed.cluster, this.options.overrides, written);
+    const { refusal } = look;
+    this.isPartial = refusal !== null;
+    this.report('omission', refusal && { message: refusal.reason, hint: refusal.hint });
+    await look.record();
+    if (shipper.omitted === written) shipper.omitted = null;
   }
 
   /** The shipper takes the first snapshot, which the other tasks need. A prune may remove what a rehearsal reads. */
@@ -255,7 +282,8 @@ export class Protector {
   }
 
   private get snapshotEveryMs(): number | undefined {
-    return this.options.snapshotEveryMs ?? (this.isSnapshotsOnly ? SNAPSHOTS_ALONE_MS : undefined);
+    const { snapshotEveryMs, snapshotsOnlyEveryMs } = this.options;
+    return this.isSnapshotsOnly ? (snapshotsOnlyEveryMs ?? snapshotEveryMs ?? SNAPSHOTS_ALONE_MS) : snapshotEveryMs;
   }
 
   private async takeSnapshot(): Promise<TaskResult> {
@@ -275,6 +303,7 @@ export class Protector {
     const { object, index } = record;
     this.overrides = [];
     this.storedAt = performance.now();
+    this.omissionAt = -Infinity;
     this.isOwner = true;
     this.emit({ event: 'snapshot', reason: 'scheduled', object, index });
     for (const { message, fix } of findings) this.emit({ event: 'problem', message, hint: fix });
@@ -299,7 +328,8 @@ export class Protector {
   }
 
   private async findRecipients(): Promise<readonly string[]> {
-    return this.options.recipients ?? chooseRecipients(await this.view.readCatalog(), undefined);
+    const { recipients = [] } = this.options;
+    return recipients.length > 0 ? recipients : chooseRecipients(await this.view.readCatalog(), undefined);
   }
 
   private async findLacks(plan: RehearsalPlan) {

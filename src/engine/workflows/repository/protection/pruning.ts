@@ -7,7 +7,7 @@ import { readCatalog } from '../catalog.ts';
 import { recordDamage } from '../damage.ts';
 import type { Retention } from '../history/retention.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { prune } from '../prune.ts';
+import { describeKept, prune } from '../prune.ts';
 import { confirmDamage } from '../verify.ts';
 import { concernsEarlierPoints } from './losses.ts';
 import type { TaskResult } from './tasks.ts';
@@ -23,9 +23,9 @@ export async function runPrune(
     return { result: { outcome: 'failed', detail: report.reason, foundDamage: true } };
   }
   if (report instanceof InspectorError) throw report;
-  const { removed, findings } = report;
+  const { kept, removed, findings } = report;
   const warning = findings.find(({ rule }) => rule === 'versions-kept');
-  const amount = `removed ${counted(removed.objects, 'object')}, ${showSize(removed.bytes)}`;
+  const amount = `removed ${counted(removed.objects, 'object')}, ${showSize(removed.bytes)}. It keeps ${describeKept(kept)}`;
   const detail = warning === undefined ? amount : `${amount}; ${warning.message}`;
   const errors = findings.filter(({ severity }) => severity === 'error');
   return {

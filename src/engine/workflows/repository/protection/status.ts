@@ -9,14 +9,18 @@ import { type Backup, type Catalog, isFuture, isUsable, type Point } from '../hi
 import { findWeakness } from '../history/weakness.ts';
 import { type ReadBackPromise, readHeldLease } from '../lease.ts';
 import type { ObjectStore } from '../object-store.ts';
+import { type Omission, readOmission } from '../omission.ts';
 import { NEWEST_FORMAT } from '../record.ts';
+import { chooseAgeLimit } from './age-limit.ts';
 import { checkProof, checkVerification, describeTime, READ_THE_LOG } from './attempt-checks.ts';
+import { checkEncryption, checkOmission } from './content-checks.ts';
 import { findOldestMs } from './losses.ts';
 import { type Proofs, readProofs, toTaskResult } from './proofs.ts';
 import { GRACE_MS, isOverdue, readTasks, type TaskRecord, type TaskRecords } from './tasks.ts';
 
 /** The same limit as that of the alert. */
 const BEHIND_MS = 60_000;
+const CHECK_THE_JOB = 'Check the job that runs snapshot save, or start snapshot follow';
 
 export interface Protection {
   /** Every write that was acknowledged before this time can be restored. Null if no time is proven. */
@@ -37,6 +41,10 @@ export interface Protection {
 
 export interface ProtectionFacts {
   readonly catalog: Catalog;
+  readonly store: Pick<ObjectStore, 'location' | 'isBucket'>;
+  /** The operator's limit for the age of the newest state. */
+  readonly maxAgeMs: number | undefined;
+  readonly omission: Omission | null;
   /** One without a `format` is of a version that takes the word of its own member for a proof. */
   readonly shipper: {
     readonly host: string;
@@ -54,16 +62,20 @@ export interface ProtectionFacts {
   readonly hasSeal?: boolean;
 }
 
-export async function readProtection(store: ObjectStore, catalog: Catalog): Promise<Protection> {
+export async function readProtection(store: ObjectStore, catalog: Catalog, maxAgeMs?: number): Promise<Protection> {
   const product = PRODUCTS.find(({ name }) => name === catalog.backups[0]?.record.product);
-  const [shipper, tasks, verifications, rules] = await Promise.all([
+  const [shipper, tasks, verifications, omission, rules] = await Promise.all([
     readHeldLease(store),
     readTasks(store),
     readStanding(store, 'verification', catalog.nowMs),
+    readOmission(store),
     product?.data?.loadReplayRules(),
   ]);
   return judgeProtection({
     catalog,
+    store,
+    maxAgeMs,
+    omission,
     shipper,
     tasks,
     proofs: await readProofs(store, catalog, tasks.rehearsal, catalog.nowMs),
@@ -74,7 +86,7 @@ export async function readProtection(store: ObjectStore, catalog: Catalog): Prom
 }
 
 export function judgeProtection(facts: ProtectionFacts): Protection {
-  const { catalog, shipper, tasks, proofs } = facts;
+  const { catalog, store, shipper, tasks, proofs } = facts;
   const { nowMs } = catalog;
   const newest = findNewest(listRestorable(catalog));
   const shippedMs = Math.max(0, ...newest.map((backup) => findShippedMs(catalog, backup)));
@@ -82,6 +94,7 @@ export function judgeProtection(facts: ProtectionFacts): Protection {
   const completeMs = Math.max(findNewestSnapshot(catalog)?.atMs ?? 0, isProven ? shippedMs : 0);
   const weakness = findWeakness(catalog);
   const everyMs = tasks.rehearsal?.everyMs;
+  const isEncrypted = newest.some(({ record }) => record.recipients.length > 0);
   return {
     completeAt: toTime(completeMs),
     lossMs: completeMs === 0 ? null : Math.max(0, nowMs - completeMs),
@@ -95,11 +108,13 @@ export function judgeProtection(facts: ProtectionFacts): Protection {
     },
     checks: [
       weakness === null ? checkLoss(facts, newest, { completeMs, shippedMs }) : checkWeakness(weakness, facts),
+      ...checkOmission(facts.omission),
       ...checkReadBack(facts),
-      checkProof(proofs, { everyMs, isWeak: weakness !== null, nowMs }),
+      checkProof(proofs, { everyMs, isWeak: weakness !== null, nowMs, repo: store.location, isEncrypted }),
       ...checkVerification(facts.verifications, nowMs),
       ...checkTask('snapshots', tasks.snapshot, nowMs),
       ...checkTask('pruning', tasks.prune, nowMs),
+      checkEncryption(catalog, store.isBucket === true),
     ],
   };
 }
@@ -141,15 +156,19 @@ function findShippedMs({ contents, nowMs }: Catalog, { history, lastIndex }: Bac
 }
 
 function checkLoss(
-  { catalog: { nowMs }, shipper, tasks }: ProtectionFacts,
+  facts: ProtectionFacts,
   newest: readonly Backup[],
   { completeMs, shippedMs }: { completeMs: number; shippedMs: number },
 ): DoctorCheck {
+  const { shipper, tasks, maxAgeMs = Infinity } = facts;
+  const { nowMs } = facts.catalog;
   const start = 'Start snapshot follow';
   if (newest.length === 0) return wrong('backup', 'no backup of the present cluster can be restored', start);
   if (completeMs === 0)
     return wrong('backup', 'nothing proves up to which time the backup is complete', `Check the clocks. ${start}`);
   const loss = `a disaster now would lose the writes since ${describeTime(completeMs, nowMs)}`;
+  if (nowMs - completeMs > maxAgeMs)
+    return wrong('backup', `${loss}, which is more than --max-age`, shipper === null ? CHECK_THE_JOB : READ_THE_LOG);
   if (shipper !== null) {
     if (nowMs - Math.max(completeMs, shippedMs) > BEHIND_MS + (shipper.intervalMs ?? 0))
       return wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
@@ -168,8 +187,18 @@ function checkLoss(
   }
   const wasShipped = schedule !== null || newest.some(({ history }) => history !== null);
   // A shipper that gets nowhere gives its lease up.
-  const fix = wasShipped ? `${start}. If it has been started, read its log` : start;
-  return (wasShipped ? wrong : warning)('backup', `${loss}, and no shipper is running`, fix);
+  if (wasShipped)
+    return wrong('backup', `${loss}, and no shipper is running`, `${start}. If it has been started, read its log`);
+  return checkJob(facts, nowMs - completeMs, `${loss}, and no shipper is running`);
+}
+
+/** Judges a repository that only `snapshot save` fills. */
+function checkJob({ catalog, maxAgeMs }: ProtectionFacts, ageMs: number, detail: string): DoctorCheck {
+  const times = catalog.backups.map(({ fromMs }) => fromMs).filter((atMs) => !isFuture(atMs, catalog.nowMs));
+  const limit = chooseAgeLimit(times);
+  if (ageMs <= (maxAgeMs ?? limit.ms)) return warning('backup', detail, 'Start snapshot follow');
+  const fix = `${CHECK_THE_JOB}. If the job is meant to pause for so long, give doctor a limit with --max-age`;
+  return wrong('backup', `${detail}. That is more than ${limit.words}`, fix);
 }
 
 /** Damage that is younger than the last reading may not be known yet. Versions up to 0.4.0 read nothing back. */

@@ -1,4 +1,4 @@
-import { type LogTail, readAppendTime, type ReplayRules } from '../../../disk/replay.ts';
+import { type LogTail, type OmittedWrite, readAppendTime, type ReplayRules } from '../../../disk/replay.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
 import type { LogIndex, LogPosition, Term } from '../../../model/raft.ts';
 import { decodeEntries, encodeEntry, SEGMENT_BYTES, type Tip, toTip } from '../segment.ts';
@@ -20,6 +20,8 @@ export interface Batch {
   readonly undecodable: LogIndex | null;
   /** When the leader appended its last entry, if the log shows that. */
   readonly appendedAtMs: number | null;
+  /** Set if an entry writes what no restore brings back. */
+  readonly omitted?: OmittedWrite | null;
 }
 
 /**
@@ -58,6 +60,7 @@ async function readOnce(
   const encoded: Buffer[] = [];
   let [bytes, next, isProven, isDiverged, needsSnapshot] = [0, cursor.index, false, false, false];
   let undecodable: LogIndex | null = null;
+  let omitted: OmittedWrite | null = null;
   for await (const entry of tail.entries(cursor.index, commit.index)) {
     // A log may begin directly after a snapshot.
     if (next === cursor.index && cursor.isSnapshot === true && entry.index === next + 1) next++;
@@ -72,20 +75,28 @@ async function readOnce(
       bytes += entry.data.length;
       needsSnapshot = rules.needsSnapshot(entry);
       if (rules.isUndecodable(entry)) undecodable = entry.index;
+      omitted = addOmitted(omitted, rules.findOmittedWrite?.(entry));
     }
   }
   if (!isProven) return 'waiting';
-  return isDiverged ? 'diverged' : toBatch(encoded, needsSnapshot, undecodable);
+  return isDiverged ? 'diverged' : toBatch(encoded, { needsSnapshot, undecodable, omitted });
 }
 
-function toBatch(encoded: readonly Buffer[], needsSnapshot: boolean, undecodable: LogIndex | null): Batch | 'waiting' {
+/** A hidden write counts most, because nothing else shows it. */
+export function addOmitted(seen: OmittedWrite | null, next: OmittedWrite | null | undefined): OmittedWrite | null {
+  return seen === 'hidden' ? seen : (next ?? seen);
+}
+
+function toBatch(
+  encoded: readonly Buffer[],
+  facts: Pick<Batch, 'needsSnapshot' | 'undecodable' | 'omitted'>,
+): Batch | 'waiting' {
   const [last] = decodeEntries(encoded.at(-1) ?? Buffer.alloc(0));
   if (last === undefined) return 'waiting';
   return {
     content: Buffer.concat(encoded),
     tip: toTip(last),
-    needsSnapshot,
-    undecodable,
+    ...facts,
     appendedAtMs: readAppendTime(last),
   };
 }

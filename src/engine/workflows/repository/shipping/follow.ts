@@ -2,8 +2,10 @@ import { CorruptDataError, InspectorError, RefusedError, UnreachableError, Unrea
 import { HostError } from '../../../sites/host.ts';
 import { isTransient, unlessFailed } from '../../../live/failures.ts';
 import { sleep } from '../../../system/wait.ts';
+import { checkEncryptionChoice } from '../encryption-choice.ts';
 import { isFuture } from '../history/types.ts';
 import { Lease, RENEW_MS } from '../lease.ts';
+import { lookForOmission } from '../omission.ts';
 import type { PinnedStore } from '../pinned-store.ts';
 import type { Shipped } from '../record.ts';
 import type { ClusterLink, WatchedCluster } from './cluster-link.ts';
@@ -74,6 +76,7 @@ export class Follower {
   /** Why its proofs cover only a part of the writes. */
   private doubt: Problem | undefined;
   private hasShipped = false;
+  private mayBegin = false;
   private leaseWork: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -157,6 +160,7 @@ export class Follower {
     if (!this.hasWorked) await this.store.check();
     using borrowed = await this.link.borrow();
     try {
+      if (!this.mayBegin) await this.checkStart(borrowed.cluster);
       this.obstacle = await this.members.findObstacle(borrowed.cluster);
       if (this.obstacle === null) yield* this.askAndShip(borrowed.cluster);
       else this.noteWork();
@@ -164,6 +168,14 @@ export class Follower {
       if (!isLeaseHeld(error)) borrowed.suspect();
       throw error;
     }
+  }
+
+  /** It comes before anything is stored. Later, neither of these is a reason to stop a backup. @throws {RefusedError} */
+  private async checkStart(cluster: WatchedCluster): Promise<void> {
+    await checkEncryptionChoice(this.store, cluster.kind, this.options.recipients);
+    const { refusal } = await lookForOmission(this.store, cluster, this.options.overrides);
+    if (refusal !== null) throw refusal;
+    this.mayBegin = true;
   }
 
   private async *askAndShip(source: WatchedCluster): AsyncGenerator<FollowEvent> {

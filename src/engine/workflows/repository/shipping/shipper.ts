@@ -1,5 +1,6 @@
 // Gathers the facts for the states in states.ts, and does what each state calls for.
 import zlib from 'node:zlib';
+import type { OmittedWrite } from '../../../disk/replay.ts';
 import { CorruptDataError, UnreadableError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
@@ -7,15 +8,16 @@ import { countsRevisions } from '../../../products/index.ts';
 import type { LogIndex, LogPosition } from '../../../model/raft.ts';
 import type { DownloadedSnapshot } from '../../../operations/snapshot/save.ts';
 import { readCatalog } from '../catalog.ts';
+import { chooseRecipients } from '../encryption-choice.ts';
 import { encryptTo, transformBytes } from '../encryption.ts';
 import { setFormatMark } from '../format-mark.ts';
 import type { Catalog } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { chooseRecipients, type SaveOptions, saveToRepository } from '../save.ts';
+import { type SaveOptions, saveToRepository } from '../save.ts';
 import { nameSegment, toRecentName, toTip } from '../segment.ts';
 import type { BackedUpCluster } from '../source.ts';
-import { type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
+import { addOmitted, type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
 import { type CommitState, contradicts, findBreak, findStoredEnd, type OwnEntry } from './continuity.ts';
 import { Lookout } from './lookout.ts';
 import type { ShippedMember } from './member.ts';
@@ -63,6 +65,8 @@ export class Shipper {
   readonly lookout: Lookout;
   /** The last segments that it has encrypted, as they were before. */
   readonly plain = new PlainSegments();
+  /** What the shipped entries have written outside the backup. Whoever has recorded that resets it. */
+  omitted: OmittedWrite | null = null;
   private problem: Problem | null = null;
   private hasTriedBucket = false;
 
@@ -119,10 +123,10 @@ export class Shipper {
     return (await read(round.member, history.cursor, await readCommit(round))) !== 'waiting';
   }
 
-  /** Begins a new history in the next round if the repository has lost a part of this one. */
+  /** Begins a new history in the next round if the repository has lost a part of this one, or is encrypted now. */
   checkRepository(): void {
-    if (isFollowing(this.state) && !this.lookout.isRestorable(this.state.history))
-      this.apply({ type: 'no-history', reason: 'gap' });
+    const reason = isFollowing(this.state) ? this.lookout.findBreak(this.state.history) : null;
+    if (reason !== null) this.apply({ type: 'no-history', reason });
   }
 
   private async *resume({ source, member, state }: Round): AsyncGenerator<ShipperEvent> {
@@ -206,6 +210,7 @@ export class Shipper {
     await this.store.put(object, [stored]);
     // Only format 3 has joined objects that are encrypted as a whole.
     if (this.store.isBucket === true && base.recipients.length > 0) this.plain.add(object, packed);
+    this.omitted = addOmitted(this.omitted, batch.omitted);
     this.apply({ type: 'uploaded', batch, atMs });
     return { event: 'shipped', from: first, index: batch.tip.index, bytes: stored.length };
   }
