@@ -112,7 +112,7 @@ function buildAll(options, commit, scratch, out) {
   tryExecutable(buildExecutable(job), job.source, makeDirectory('executable'));
 
   const chart = buildChart(job);
-  const values = 'image=raft-inspector,statefulset=etcd,repo=s3://backups/etcd';
+  const values = 'image=raft-inspector,statefulset=etcd,repo=s3://backups/etcd,recipient=age1example,keepWithin=7d';
   if (attempt('helm', ['version']).code === 0) run('helm', ['template', 'backup', chart, '--set', values]);
   else notes.push('The chart was not tried, because Helm is not installed.');
 

@@ -22,10 +22,11 @@ describe('the values of the Helm chart', function () {
   });
   after(() => chart === undefined || fs.rmSync(chart, { recursive: true }));
 
-  function runHelm(values: string[]) {
-    const sets = ['image=tool,statefulset=vault,repo=s3://backups/vault', ...values].flatMap((set) => ['--set', set]);
+  function runHelm(values: string[], decisions = ['keepWithin=7d,loginRole=backup'], ...flags: string[]) {
+    const all = ['image=tool,statefulset=vault,repo=s3://backups/vault', ...decisions, ...values];
     const env = { HOME: chart, KUBECONFIG: '/nonexistent' };
-    return spawnSync(HELM, ['template', 'backup', chart, ...sets], { encoding: 'utf8', env });
+    const words = ['template', 'backup', chart, ...all.flatMap((set) => ['--set', set]), ...flags];
+    return spawnSync(HELM, words, { encoding: 'utf8', env });
   }
 
   function render(...values: string[]) {
@@ -53,6 +54,42 @@ describe('the values of the Helm chart', function () {
     for (const value of retentions) assert.match(runHelm([`${value}=90d`]).stderr, /Set keepWithin instead/, value);
     for (const value of recipients) assert.match(runHelm([value]).stderr, /Set recipient instead/, value);
     render('keep-within=90d', /--set (\S+)\./.exec(runHelm(['keep-within=90d']).stderr)![1]!);
+  });
+
+  it('has no retention of its own, and takes those that it offers', () => {
+    const { status, stderr } = runHelm([], ['loginRole=backup']);
+    assert.equal(status, 1);
+    const offered = Array.from(stderr.matchAll(/--set (\S+)/g), ([, value]) => render(value!).args);
+    assert.deepEqual(
+      offered.map((args) => args.filter((word) => word.startsWith('--keep'))),
+      [['--keep-within=30d'], []],
+    );
+  });
+
+  it('refuses a retention with a bare m, or without a unit', () => {
+    assert.match(runHelm(['keepWithin=6m']).stderr, /6mo for months, or 6min for minutes/);
+    assert.match(runHelm(['keepWithin=1y6M2d']).stderr, /1y6mo2d for months/);
+    assert.match(runHelm(['keepWithin=', 'extraArgs={--keep-within,1h30m}']).stderr, /1h30min for minutes/);
+    assert.match(runHelm(['keepWithin=7']).stderr, /is not a period/);
+    assert.ok(render('keepWithin=1y6mo2w5min').args.includes('--keep-within=1y6mo2w5min'));
+  });
+
+  it('needs a decision about encryption for a bucket, and takes no empty recipient for one', () => {
+    const run = (value: string, ...flags: string[]) => runHelm([value], ['keepWithin='], ...flags);
+    assert.match(run('noEncryption=false').stderr, /Set recipient .* --set noEncryption=true/);
+    assert.match(run('noEncryption=true').stdout, /- --no-encryption\n/);
+    assert.match(run('noEncryption=true,recipient=age1a').stderr, /either recipient or noEncryption/);
+    for (const { status, stdout } of [run('repo=/backups/v,claim=disk'), run('recipient=null', '--is-upgrade')])
+      assert.deepEqual([status, stdout.includes('--no-encryption')], [0, false]);
+    for (const value of ['recipient=', 'recipient={}', 'recipient={age1a,}', 'recipient=,repo=/backups/v,claim=disk'])
+      assert.match(runHelm([value]).stderr, /A recipient is empty/, value);
+  });
+
+  it('takes a snapshot every hour where there is no log, unless a period is set', () => {
+    const find = (...values: string[]) => render(...values).args.filter((word) => word.startsWith('--snapshot'));
+    assert.deepEqual(find(), ['--snapshot-every=24h', '--snapshots-only-every=1h']);
+    assert.deepEqual(find('statefulset=,endpoints={a:2379}'), ['--snapshot-every=1h']);
+    assert.deepEqual(find('snapshotEvery=6h'), ['--snapshot-every=6h']);
   });
 
   it('only names other unknown values', () => {

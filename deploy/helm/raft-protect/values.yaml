@@ -11,13 +11,15 @@ maxReplicas: 9
 # s3://bucket/prefix, or a path below /backups if `claim` names a PersistentVolumeClaim.
 repo: ''
 claim: ''
-# The public age key, or a list of them. Without it, the backups are not encrypted.
-recipient: ''
+# The public age key, or a list of them. A bucket needs it or noEncryption, unless loginRole shows that it is for Vault.
+recipient:
+# Lets a new repository in a bucket begin without encryption. Only Vault encrypts its data itself.
+noEncryption: false
 
-# Where no log can be read, this is how much a disaster can lose.
-snapshotEvery: 24h
-# The pod removes older backups. Set it to '' if its credentials may not delete.
-keepWithin: 7d
+# By default, 24h beside a log, and 1h where no log can be read. There, it is how much a disaster can lose.
+snapshotEvery: ''
+# Required. The pod removes the backups that are older than this, such as 7d, 2w, 6mo or 1y. With '', it removes none.
+keepWithin:
 # A rehearsal needs the server's program in the image, and the private age key in identitySecret.
 rehearseEvery: ''
 # Shell commands that each rehearsal runs against the restored copy. Their programs have to be in the image.

@@ -61,6 +61,7 @@ describe('the Helm chart, with the image from the Dockerfile', function () {
       `image=${TOOL_IMAGE}`,
       `repo=s3://backups/${namespace}`,
       'envSecret=bucket',
+      'keepWithin=7d',
       'recipient=$(age-keygen -y key.txt)',
       ...values,
     ];

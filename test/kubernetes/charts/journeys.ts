@@ -59,7 +59,7 @@ async function protect(user: User, more: object, isEnough: (repository: string) 
   const claim = `backups-${randomBytes(3).toString('hex')}`;
   await bed.addVolumes(1);
   await bed.create([{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: claim }, spec }], namespace);
-  const values = { image: TOOL_IMAGE, statefulset: release.name, claim, repo: REPOSITORY, ...more };
+  const values = { image: TOOL_IMAGE, statefulset: release.name, claim, repo: REPOSITORY, keepWithin: '7d', ...more };
   const install = ['upgrade', '--install', 'backup', `${ROOT}/deploy/helm/raft-protect`, '-n', namespace, '--wait'];
   try {
     user.commands++;

@@ -1,6 +1,6 @@
 {{- /* The names that were given a value and are not in values.yaml, as JSON. Helm itself adds `global` to a subchart. */}}
 {{- define "raft-protect.unknown" }}
-{{- $known := list "global" "image" "imagePullSecrets" "statefulset" "endpoints" "maxReplicas" "repo" "claim" "recipient" }}
+{{- $known := list "global" "image" "imagePullSecrets" "statefulset" "endpoints" "maxReplicas" "repo" "claim" "recipient" "noEncryption" }}
 {{- $known = concat $known (list "snapshotEvery" "keepWithin" "rehearseEvery" "checks" "loginRole" "loginPath" "envSecret" "tokenSecret") }}
 {{- $known = concat $known (list "tlsSecret" "caSecret" "bucketCaSecret" "identitySecret" "httpsProxy" "httpProxy" "noProxy") }}
 {{- $known = concat $known (list "extraArgs" "serviceAccountAnnotations" "podAnnotations" "podLabels" "podSecurityContext") }}
@@ -24,6 +24,37 @@
 {{- if regexMatch "^ke+p+(w.*|.*thin|for|last|days|daily)?$|within|reten[ts]ion|^retain" $plain }}
 {{- fail (printf "The chart has no value %s, so it would not keep what you meant. Set keepWithin instead. %s" $name $removal) }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Deleting backups, and storing them in the clear, are never defaults. */}}
+{{- define "raft-protect.requireDecisions" }}
+{{- $v := .Values }}
+{{- $extra := join " " $v.extraArgs }}
+{{- if and (kindIs "invalid" $v.keepWithin) (not (regexMatch "--keep(-within)?[= ]" $extra)) }}
+{{- fail "Say how long backups are kept: add --set keepWithin=30d or another period, or --set keepWithin= to remove none." }}
+{{- end }}
+{{- range $period := prepend (regexFindAll "--keep-within[= ][^ ]+" $extra -1) (toString (default "" $v.keepWithin)) }}
+{{- $period = regexReplaceAll "^--keep-within[= ]" $period "" }}
+{{- $bare := "([0-9])[mM]([0-9]|$)" }}
+{{- if regexMatch $bare $period }}
+{{- fail (printf "The retention %s is ambiguous, because m can mean minutes or months. Write %s for months, or %s for minutes." $period (regexReplaceAll $bare $period "${1}mo${2}") (regexReplaceAll $bare $period "${1}min${2}")) }}
+{{- end }}
+{{- if not (regexMatch "^([0-9]+([.][0-9]+)?(min|mo|ms|[ywdhs]))*$" $period) }}
+{{- fail (printf "The retention %s is not a period. Write a number and a unit: 90min, 12h, 14d, 2w, 6mo or 1y." $period) }}
+{{- end }}
+{{- end }}
+{{- $recipients := include "raft-protect.recipients" . | fromJsonArray }}
+{{- $isPlain := eq (toString $v.noEncryption) "true" }}
+{{- if and $isPlain $recipients }}{{ fail "Set either recipient or noEncryption." }}{{ end }}
+{{- $given := kindIs "slice" $v.recipient | ternary $v.recipient (list $v.recipient) }}
+{{- if and (not $isPlain) (not (kindIs "invalid" $v.recipient)) (or (not $recipients) (ne (len $given) (len $recipients))) }}
+{{- fail "A recipient is empty. Set it to a public age key. If you mean to give none, add --set recipient=null." }}
+{{- end }}
+{{- /* An upgrade usually continues a repository. If it names a new one, the pod refuses to begin it. */}}
+{{- $isDecided := or $isPlain $recipients $v.loginRole (regexMatch "--recipient|--no-encryption" $extra) .Release.IsUpgrade }}
+{{- if and (hasPrefix "s3://" $v.repo) (not $isDecided) }}
+{{- fail "Whoever can read the bucket could read the backups. Set recipient to a public age key, or add --set noEncryption=true." }}
 {{- end }}
 {{- end }}
 

@@ -5,9 +5,14 @@
 {{- if not (or (hasPrefix "s3://" $repo) (and $v.claim (hasPrefix "/backups/" $repo))) }}
 {{- fail "A repository inside the pod would end with it. Set repo to s3://bucket/prefix, or set claim and a repo below /backups/." }}
 {{- end }}
+{{- include "raft-protect.requireDecisions" . }}
 {{- if and $v.checks (not $v.rehearseEvery) }}{{ fail "The checks run in rehearsals. Set rehearseEvery, for example to 7d." }}{{ end }}
 {{- $flags := dict "repo" $repo "statefulset" $v.statefulset "endpoint" (join "," $v.endpoints) }}
 {{- $flags = merge $flags (dict "snapshot-every" $v.snapshotEvery "keep-within" $v.keepWithin "rehearse-every" $v.rehearseEvery) }}
+{{- if not $v.snapshotEvery }}
+{{- $flags = set $flags "snapshot-every" (empty $v.statefulset | ternary "1h" "24h") }}
+{{- if and $v.statefulset (not (contains "--snapshots-only-every" (join " " $v.extraArgs))) }}{{ $flags = set $flags "snapshots-only-every" "1h" }}{{ end }}
+{{- end }}
 {{- if $v.loginRole }}{{ $flags = merge $flags (dict "login-role" $v.loginRole "login-path" $v.loginPath) }}{{ end }}
 {{- if $v.tokenSecret }}{{ $flags = set $flags "token-file" "/secrets/token/token" }}{{ end }}
 {{- if $v.identitySecret }}{{ $flags = set $flags "identity" "/secrets/identity/key.txt" }}{{ end }}
@@ -65,6 +70,9 @@ spec:
             - --metrics=:9479
             {{- range include "raft-protect.recipients" . | fromJsonArray }}
             - {{ printf "--recipient=%v" . | quote }}
+            {{- end }}
+            {{- if eq (toString $v.noEncryption) "true" }}
+            - --no-encryption
             {{- end }}
             {{- range $name, $value := $flags }}
             {{- if $value }}
