@@ -212,7 +212,8 @@ export abstract class BaseCommand<T> extends OclifCommand {
     A extends Interfaces.OutputArgs<any>,
   >(options?: Interfaces.Input<F, B, A>, argv?: string[]): Promise<Interfaces.ParserOutput<F, B, A>> {
     const words = withoutMisplacedSecrets(argv ?? this.argv);
-    const parsed = await super.parse<F, B, A>(options, words).catch(async (error: unknown) => {
+    const input = withoutStdin(options ?? (this.ctor as unknown as Interfaces.Input<F, B, A>));
+    const parsed = await super.parse<F, B, A>(input, words).catch(async (error: unknown) => {
       const rejected = findRejected(error);
       if (rejected === null) throw error;
       const { explainRejected } = await import('../hints/explain.ts');
@@ -298,6 +299,14 @@ export abstract class BaseCommand<T> extends OclifCommand {
   protected endEarly(reason: EarlyEnd): void {
     void this.fail(this.earlyError(reason)).finally(() => process.exit());
   }
+}
+
+/** oclif would fill a missing argument from standard input, which may hold a secret or the lines of the caller's loop. */
+function withoutStdin<Input extends { args?: object; flags?: object; baseFlags?: object }>(input: Input): Input {
+  const { args = {}, flags, baseFlags } = input;
+  const typedOnly = Object.entries(args).map(([name, arg]) => [name, { ...(arg as object), ignoreStdin: true }]);
+  // The flags are named, because a copy of a class lacks its inherited fields.
+  return { ...input, flags, baseFlags, args: Object.fromEntries(typedOnly) };
 }
 
 function chooseTimeLimit(timeoutMs: number | undefined, limitMs: number | undefined): TimeLimit | undefined {
