@@ -8,15 +8,18 @@ import type { DrillHistoryReport } from '../../src/commands/drill/history.ts';
 import type { SnapshotRehearseData } from '../../src/commands/snapshot/rehearse.ts';
 import type { CheckLine } from '../../src/engine/model/check-line.ts';
 import type { RehearsalReport } from '../../src/engine/model/verify-report.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 import { freePorts } from '../../src/engine/system/free-ports.ts';
 import { BIN, ensureBuilt, runCli, runJson } from '../helpers/cli.ts';
 import { etcdctl, etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
 import { hashicorpBinary, type HashicorpProduct } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { type LoneServer, startLone } from '../helpers/lone-server.ts';
+import { IS_ROOT } from '../helpers/ordinary-user.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
-import { isolationMissing } from '../helpers/without-network.ts';
+import { STRANGER } from '../helpers/stranger.ts';
+import { inOwnNetwork, isolationMissing } from '../helpers/without-network.ts';
 
 let root = '';
 const inRoot = (name: string): string => path.join(root, name);
@@ -48,6 +51,41 @@ function useRoot(): void {
     fs.mkdirSync(inRoot('scratch'));
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));
+}
+
+/**
+ * Rehearses on a machine that allows no namespace, with and without /proc. While the copy runs, a check reads it, and
+ * another user tries every port of that machine.
+ * @param read Exits with 0 if the copy serves it.
+ * @param needsProc Set for a program that does not start on Linux without it.
+ */
+function itAdmitsOnlyItsUser(read: () => string, words: () => readonly string[] = () => [], needsProc = false): void {
+  for (const hasProc of needsProc ? [true] : [true, false])
+    it(`admits a check and no other user without a namespace${hasProc ? '' : ' and without /proc'}`, function () {
+      if (!IS_ROOT) return skipSaying(this, 'only root can connect as another user');
+      const bin = fs.mkdtempSync(inRoot('bin-'));
+      fs.writeFileSync(`${bin}/unshare`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+      const ports = `$(ss -ltnH | sed 's/.*127.0.0.1:\\([0-9]*\\) .*/\\1/' | tee ${bin}/ports)`;
+      const checks = [read(), `${STRANGER.map(shellQuote).join(' ')} ${ports} >${bin}/served`];
+      const boot = `${hasProc ? '' : 'mount -t tmpfs none /proc && '}PATH=${bin}:$PATH exec "$@"`;
+      const tool = [
+        process.execPath,
+        BIN,
+        'snapshot',
+        'rehearse',
+        'night.snap',
+        '--json',
+        '--label',
+        'guarded',
+        ...words(),
+      ];
+      const all = ['--mount', 'sh', '-c', boot, 'sh', ...tool, ...checks.flatMap((check) => ['--check', check])];
+      const { status, stdout, stderr } = spawnSync(...inOwnNetwork('unshare', all), { cwd: root, encoding: 'utf8' });
+      assert.equal(status, 0, stdout + stderr);
+      assert.equal((JSON.parse(stdout) as { data: SnapshotRehearseData }).data.isolation?.kind, 'settings');
+      assert.match(fs.readFileSync(`${bin}/ports`, 'utf8'), /^(?:\d+\n){3,}$/);
+      assert.equal(fs.readFileSync(`${bin}/served`, 'utf8'), '');
+    });
 }
 
 describe('live: snapshot rehearse of etcd', function () {
@@ -128,6 +166,8 @@ describe('live: snapshot rehearse of etcd', function () {
     const { code, data } = rehearse(['night.snap', ...check('b'), ...check('missing'), '--label', 'own']);
     assert.deepEqual([code, data.checks.slice(-2).map(({ ok }) => ok)], [3, [true, false]]);
   });
+
+  itAdmitsOnlyItsUser(() => 'ETCDCTL_API=3 etcdctl get b | grep -q value');
 
   it('is what recover rehearse and snapshot verify point to', () => {
     const next = ['raft-inspector snapshot rehearse night.snap'];
@@ -227,6 +267,11 @@ describe('live: snapshot rehearse of Consul', function () {
     assert.deepEqual(results(data.checks), { state: true, write: true });
     assert.match(detailOf(data.checks, 'state'), /^2 keys, 2 ACL tokens, 1 ACL policy, as in the snapshot/);
   });
+
+  itAdmitsOnlyItsUser(
+    () => `${binary[1]} kv get a | grep -q one`,
+    () => binary,
+  );
 });
 
 describe('live: rehearsals of Nomad', function () {
@@ -245,6 +290,12 @@ describe('live: rehearsals of Nomad', function () {
     assert.deepEqual(results(data.checks), { state: true, keyring: true, write: true });
     assert.match(detailOf(data.checks, 'state'), /^1 job, 1 variable, 1 ACL token, as in the snapshot/);
   });
+
+  itAdmitsOnlyItsUser(
+    () => `${binary[1]} var get -item value a | grep -q secret`,
+    () => binary,
+    true,
+  );
 
   it('rehearses a recovery', () => {
     const { code, data, shown } = rehearseRecovery(binary);
@@ -342,6 +393,15 @@ describe('live: rehearsals of Vault', function () {
     assert.deepEqual([code, data.isolation?.kind, fs.existsSync(inRoot('ran'))], [11, 'settings', false]);
     assert.match(data.detail, /not-isolated/);
   });
+
+  itAdmitsOnlyItsUser(
+    () => `VAULT_TOKEN=${token} ${binary[1]} read kv/canary | grep -q swordfish`,
+    () => {
+      fs.writeFileSync(inRoot('own-token'), token);
+      const keys = ['--unseal-command', `${binary[1]} operator unseal ${key}`, '--token-file', 'own-token'];
+      return [...binary, ...keys, '--override', 'not-isolated'];
+    },
+  );
 
   it('is not unsealed if a wrapper keeps its files from being confined', () => {
     fs.writeFileSync(inRoot('wrapper'), `#!/bin/sh\nexec '${binary[1]}' "$@"\n`, { mode: 0o755 });

@@ -6,6 +6,7 @@ import { Readable } from 'node:stream';
 import tls from 'node:tls';
 import { checkServerName } from './certificate-name.ts';
 import { orElse } from './or-else.ts';
+import { noteOwnSocket } from './private-listener.ts';
 import { createProxyAgent, type Tunnels } from './proxy-agent.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
 import { type ClientCertificates, sharedContext } from './tls-context.ts';
@@ -208,6 +209,7 @@ export class HttpClient {
             })
           : http.request(url, options);
         request.once('socket', (socket) => {
+          noteOwnSocket(socket);
           wasConnected = request.reusedSocket || tunnels !== undefined;
           wasSent = request.reusedSocket || (wasConnected && !isSecure);
           if (wasSent) return;

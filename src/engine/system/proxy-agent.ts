@@ -37,7 +37,10 @@ export function createProxyAgent(tunnels: Tunnels, scheme: 'http' | 'https', opt
   return Object.assign(agent, { createConnection });
 }
 
-function openTunnel({ proxy: { origin, authorization }, timeoutMs, ca }: Tunnels, address: string): Promise<Duplex> {
+export function openTunnel(
+  { proxy: { origin, authorization }, timeoutMs, ca }: Tunnels,
+  address: string,
+): Promise<Duplex> {
   if (origin === null) return Promise.reject(new NoTunnelError('its value is not the URL of an HTTP proxy'));
   return new Promise((resolve, reject) => {
     const headers = { host: address, ...(authorization !== null && { 'proxy-authorization': authorization }) };

@@ -25,7 +25,8 @@ export async function makeLoopbackPair(): Promise<LoopbackPair> {
   const x509 = await loadX509();
   const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    name: [{ CN: ['raft-inspector relay'] }],
+    // etcd would take a common name for the name of a user.
+    name: [{ O: ['raft-inspector'] }],
     notBefore: new Date(Date.now() - DAY_MS),
     notAfter: new Date(Date.now() + 7 * DAY_MS),
     signingAlgorithm: CURVE,

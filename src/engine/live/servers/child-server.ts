@@ -86,6 +86,19 @@ export type Launch = (
   options: { readonly env: NodeJS.ProcessEnv; readonly ports: readonly number[] },
 ) => Promise<ChildServer>;
 
+export type Pems = Readonly<Record<'ca' | 'certificate' | 'key', string>>;
+
+/** How a server without a network namespace has to be configured. All its listeners must use `files`, and demand a certificate of that authority. */
+export interface Guard {
+  /** Where it listens, in place of each port that is passed to `launch`. */
+  readonly ports: readonly [number, number];
+  /** The paths of its PEM files. */
+  readonly files: Pems;
+  /** The certificate that it admits. */
+  readonly client: Pems;
+  readonly launch: Launch;
+}
+
 /** The servers that this process started and that are still running. None of them may outlive it. */
 const running = new Set<ChildProcess>();
 
@@ -96,7 +109,7 @@ function killRunning(): void {
 /** A server process that is started without a shell. It is killed at the latest when this process exits. */
 export class ChildServer {
   private output = Buffer.alloc(0);
-  private readonly exited: Promise<void>;
+  readonly exited: Promise<void>;
   private failure: Error | null = null;
 
   constructor(

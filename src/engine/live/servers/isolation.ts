@@ -1,7 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import fs from 'node:fs';
-import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
 import { isSea } from 'node:sea';
@@ -9,7 +7,8 @@ import type { Isolation } from '../../model/verify-report.ts';
 import { orElse } from '../../system/or-else.ts';
 import { run } from '../../system/process.ts';
 import { listTree } from '../../system/tree.ts';
-import { ChildServer, type Launch, withDeadProxy } from './child-server.ts';
+import { ChildServer, type Guard, type Launch, withDeadProxy } from './child-server.ts';
+import { type Issuer, listenAt, makeGuard } from './guard.ts';
 import { UnprovenError } from './rehearsal.ts';
 import { RELAY, RELAY_ENTRY } from './relay.ts';
 
@@ -35,6 +34,8 @@ export interface Isolator {
   readonly isolation: Isolation;
   /** Whether the server sees only the files of its confinement. */
   readonly isConfined: boolean;
+  /** Set if it has no namespace. Its driver then has to configure it accordingly. */
+  readonly guard: Guard | null;
   readonly launch: Launch;
 }
 
@@ -57,12 +58,12 @@ interface Entry {
 
 /**
  * Gives the server a network namespace that has only a loopback interface, if this machine allows one. Otherwise the
- * server only gets a proxy that leads nowhere, and its driver has to turn off whatever else would connect.
+ * server gets a guard and a proxy that leads nowhere, and its driver has to turn off whatever else would connect.
  * @param scratch Holds all the files of the server.
  */
-export async function isolate(scratch: string, confinement?: Confinement): Promise<Isolator> {
+export async function isolate(scratch: string, confinement?: Confinement, issue?: Issuer): Promise<Isolator> {
   const entry = await findEntry();
-  if (typeof entry === 'string') return withoutNamespace(entry);
+  if (typeof entry === 'string') return withoutNamespace(scratch, entry, issue);
   // In a user namespace, root loses its rights to the files of other users, and a copy keeps the owners of its source.
   if (entry.flags.includes('--user') && process.getuid?.() === 0)
     for (const file of listTree(scratch)) fs.lchownSync(path.join(scratch, file.path), 0, process.getgid?.() ?? 0);
@@ -76,6 +77,7 @@ export async function isolate(scratch: string, confinement?: Confinement): Promi
   return {
     isolation: { kind: 'namespace', detail: `the server ran in a network namespace without any way out${files}` },
     isConfined: confined !== null,
+    guard: null,
     launch: (name, file, args, options) =>
       launchInside(confined?.entry ?? entry, name, [confined?.program ?? file, ...args], options),
   };
@@ -88,15 +90,16 @@ export async function findIsolationObstacle(): Promise<string | null> {
 }
 
 /** @param reason Completes "because ". */
-export function withoutNamespace(reason: string): Isolator {
+export async function withoutNamespace(scratch: string, reason: string, issue?: Issuer): Promise<Isolator> {
+  const guard = await makeGuard(scratch, issue);
   return {
     isolation: {
       kind: 'settings',
-      detail: `only its settings kept the server from other machines. It had no network namespace, because ${reason}`,
+      detail: `only its settings kept the server from other machines, and a certificate kept other users from it. It had no network namespace, because ${reason}`,
     },
     isConfined: false,
-    launch: (name, file, args, { env, ports }) =>
-      ChildServer.launch(name, file, args, { env: withDeadProxy(env), ports }),
+    guard,
+    launch: guard.launch,
   };
 }
 
@@ -168,22 +171,14 @@ async function launchInside(
   { env, ports }: Parameters<Launch>[3],
 ): Promise<ChildServer> {
   let child: ChildProcess | null = null;
-  const listeners = ports.map((port) =>
-    net.createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
-      if (child?.connected === true && isOwnConnection(socket)) child.send(port, socket, () => socket.destroy());
-      else socket.destroy();
-    }),
-  );
+  const listeners = await listenAt(ports, (socket, at) => {
+    if (child?.connected === true) child.send(ports[at] ?? 0, socket, () => socket.destroy());
+    else socket.destroy();
+  });
   const close = (): void => {
-    for (const listener of listeners) listener.close();
+    listeners.close();
     if (child?.connected === true) child.disconnect();
   };
-  try {
-    await Promise.all(listeners.map((listener, at) => once(listener.listen(ports[at], '127.0.0.1'), 'listening')));
-  } catch (error) {
-    close();
-    throw error;
-  }
   const relay = isSea() ? RELAY_ENTRY : `--eval=${RELAY}`;
   child = spawn(entry.unshare, enter(entry, command), {
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
@@ -210,29 +205,4 @@ class RelayedServer extends ChildServer {
       throw new UnprovenError('the server could not be asked, because the relay into its network namespace has ended');
     }, timeoutMs);
   }
-}
-
-/**
- * The server holds production data and may ask for no credentials, so other users of this machine are turned away. The
- * kernel lists each socket with its owner.
- */
-function isOwnConnection({ localPort = 0, remotePort = 0 }: net.Socket): boolean {
-  const suffix = (port: number): string => `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
-  const findOwner = (table: string): string | undefined =>
-    orElse(() => fs.readFileSync(table, 'latin1'), '')
-      .split('\n')
-      .filter((line) => line.includes(suffix(remotePort)))
-      .map((line) => line.trim().split(/\s+/))
-      // State 01 is an established connection.
-      .find(
-        ([, from, to, state]) =>
-          from?.endsWith(suffix(remotePort)) && to?.endsWith(suffix(localPort)) && state === '01',
-      )?.[7];
-  // A row can be skipped when the table changes while it is read.
-  for (const table of ['/proc/net/tcp', '/proc/net/tcp6', '/proc/net/tcp']) {
-    const owner = findOwner(table);
-    if (owner !== undefined) return owner === '0' || owner === String(process.geteuid?.());
-  }
-  // Some sandboxes do not list sockets at all, not even the listener.
-  return !orElse(() => fs.readFileSync('/proc/net/tcp', 'latin1'), '').includes(suffix(localPort));
 }

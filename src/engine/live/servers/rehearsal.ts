@@ -4,7 +4,7 @@ import type { SnapshotFileReport, SnapshotNeed } from '../../model/snapshot-file
 import type { Isolation } from '../../model/verify-report.ts';
 import type { CallOptions, ClusterKind, LiveCluster } from '../cluster.ts';
 import type { Connection } from '../connection.ts';
-import type { StartedServer, Tool } from './child-server.ts';
+import type { Guard, StartedServer, Tool } from './child-server.ts';
 
 /** The rule that keeps a server sealed where it cannot be cut off from the network. */
 export const NOT_ISOLATED = 'not-isolated';
@@ -66,6 +66,7 @@ export interface RunningCopy {
   readonly server: StartedServer;
   readonly cluster: LiveCluster;
   readonly isolation: Isolation;
+  readonly guard: Guard | null;
   /** Absent if the server asks its clients for none. */
   readonly credentials?: Pick<Connection, 'user' | 'token'>;
   /** Null if the server serves as soon as it has started. */

@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream';
 import tls from 'node:tls';
 import type { Connection } from '../../live/connection.ts';
 import { checkServerName } from '../../system/certificate-name.ts';
+import { listenPrivately, type PrivateListener } from '../../system/private-listener.ts';
 import { addressOf, splitAddress } from '../../system/route.ts';
 import { sharedContext } from '../../system/tls-context.ts';
 import type { LoopbackPair } from '../../system/x509.ts';
@@ -28,7 +29,7 @@ export interface RelayOptions {
 export class CheckRelay {
   /** The local endpoint for each endpoint of the connection. */
   private readonly local = new Map<string, string>();
-  private readonly servers: net.Server[] = [];
+  private readonly servers: PrivateListener[] = [];
   private readonly sockets = new Set<net.Socket>();
   private isClosed = false;
   /** Why a connection could not be carried on, which its client sees only as a reset. */
@@ -39,11 +40,10 @@ export class CheckRelay {
   /** Returns the local endpoints, in the order of the connection's. */
   async open(): Promise<string[]> {
     for (const endpoint of this.options.connection.endpoints) {
-      const server = this.createServer(endpoint);
+      const server = await this.listen(endpoint);
       this.servers.push(server);
-      await once(server.listen(0, '127.0.0.1'), 'listening');
       const scheme = /^https?:\/\//i.exec(endpoint)?.[0] ?? '';
-      this.local.set(endpoint, `${scheme}127.0.0.1:${(server.address() as net.AddressInfo).port}`);
+      this.local.set(endpoint, `${scheme}${server.address}`);
     }
     return [...this.local.values()];
   }
@@ -54,16 +54,19 @@ export class CheckRelay {
     for (const socket of this.sockets) socket.destroy();
   }
 
-  private createServer(endpoint: string): net.Server {
+  private listen(endpoint: string): Promise<PrivateListener> {
     const { pair, findLeader, connection } = this.options;
     const requests = http.createServer({ requestTimeout: 0 }, (request, response) => {
       this.passRequest(endpoint, request, response).catch(() => response.destroy());
     });
     const accept = (client: net.Socket): void => {
       if (findLeader === null) this.passBytes(endpoint, client).catch(() => client.destroy());
-      else requests.emit('connection', client);
+      else requests.emit('connection', client.resume());
     };
-    if (pair === null || /^http:/i.test(endpoint)) return net.createServer((client) => accept(this.hold(client)));
+    const onRefused = (): void =>
+      void (this.problem = 'a client was turned away, because it was not seen to run as your user');
+    if (pair === null || /^http:/i.test(endpoint))
+      return listenPrivately((client) => accept(this.hold(client)), { onRefused });
     const shown = connection.tls?.certificate ?? null;
     const admitted = shown === null ? null : [pair.certificate, shown].map((pem) => new X509Certificate(pem).raw);
     const options = {
@@ -83,7 +86,10 @@ export class CheckRelay {
         client.destroy();
       }
     });
-    return server.on('connection', (socket: net.Socket) => this.hold(socket));
+    return listenPrivately((client) => server.emit('connection', this.hold(client)), {
+      demandsKey: admitted !== null,
+      onRefused,
+    });
   }
 
   private async passBytes(endpoint: string, client: net.Socket): Promise<void> {

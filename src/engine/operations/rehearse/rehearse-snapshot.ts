@@ -13,6 +13,7 @@ import {
   UnprovenError,
   UNUSED_ADDRESS,
 } from '../../live/servers/rehearsal.ts';
+import { findWayIn } from '../../live/servers/guard.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { commandText } from '../../model/command.ts';
 import { showList, showSize } from '../../model/measure-words.ts';
@@ -286,8 +287,8 @@ class SnapshotSubject implements Subject {
       checks.push(await guarded('alarms', () => alarmsCheck(cluster, null, () => options)));
     const { checks: own = [] } = this.options;
     if (own.length > 0) {
-      const { endpoints } = server;
-      const connection = { endpoints, clusterId: null, tls: null, onlyEndpoints: true, ...running.credentials };
+      const way = await findWayIn(server.endpoints, running.guard);
+      const connection = { ...way, clusterId: null, onlyEndpoints: true, ...running.credentials };
       await withOperatorChecks({ product, connection }, async (runCheck) => {
         for (const command of own) checks.push(await runCheck(command, options));
       });

@@ -4,11 +4,13 @@ import { EXIT, UsageError } from '../../errors.ts';
 import type { CallOptions, LiveCluster } from '../../live/cluster.ts';
 import {
   ChildServer,
+  type Guard,
   type Launch,
   type StartedServer,
   startTimeoutMs,
   type Tool,
 } from '../../live/servers/child-server.ts';
+import type { Issuer } from '../../live/servers/guard.ts';
 import { isolate, withoutNamespace } from '../../live/servers/isolation.ts';
 import type { NotRehearsable, Rehearsable, ServerCopy } from '../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../model/check-line.ts';
@@ -16,6 +18,7 @@ import type { KeySource } from '../../model/keyring.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { freePorts } from '../../system/free-ports.ts';
 import { runsBuiltIn } from '../../model/machine-names.ts';
+import { issueClient, type IssuedCertificate, issueMember, makeAuthority } from '../../raft/adapters/certificates.ts';
 import { readKeyring } from '../../raft/node/key-source.ts';
 import { LOCK_FILE } from '../../system/lock-record.ts';
 import { nativeReader } from './disk/reader.ts';
@@ -38,6 +41,7 @@ export interface NativeMemberOptions {
   readonly encryption?: KeySource | undefined;
   readonly readyMs?: number | undefined;
   readonly launch?: Launch | undefined;
+  readonly guard?: Guard | null | undefined;
 }
 
 export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
@@ -58,11 +62,12 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
       // A member that was killed leaves its lock, and one from another host would keep this copy from starting.
       fs.rmSync(path.join(dataDir, LOCK_FILE), { force: true });
       const encryption = report.encryption && copy.encryption;
+      const issue = issuerFor(clusterId, id);
       // A member connects only to the members of its configuration, and this one is alone in it.
-      const { isolation, launch } =
+      const { isolation, guard, launch } =
         encryption && 'keyCommand' in encryption
-          ? withoutNamespace('its key command may need the network')
-          : await isolate(scratch);
+          ? await withoutNamespace(scratch, 'its key command may need the network', issue)
+          : await isolate(scratch, undefined, issue);
       const server = await startNativeMember({
         program,
         dataDir,
@@ -73,14 +78,31 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         ...(machineModule === undefined ? { machine } : { machineModule }),
         encryption,
         readyMs: copy.startMs ?? startTimeoutMs(dataDir),
+        guard,
         launch,
       });
       // The configuration in the data has the address of the real host, so every call is redirected to this server.
       const dial = (): string => `127.0.0.1:${server.port}`;
       const cluster = await openNativeCluster({ endpoints: server.endpoints, clusterId, tls: null, dial });
       const checkWrite = machineModule === undefined ? null : (options: CallOptions) => checkAnswer(cluster, options);
-      return { server, cluster, isolation, seal: null, checkWrite };
+      return { server, cluster, isolation, guard, seal: null, checkWrite };
     },
+  };
+}
+
+/** A member accepts only certificates that name its cluster. */
+function issuerFor(clusterId: string, memberId: string): Issuer {
+  return async () => {
+    const authority = await makeAuthority('rehearsal');
+    const toPems = (issued: IssuedCertificate) => ({
+      ca: authority.certificatePem,
+      certificate: issued.certificatePem,
+      key: issued.privateKeyPem,
+    });
+    return {
+      server: toPems(await issueMember(authority, { clusterId, memberId, hosts: ['127.0.0.1'] })),
+      client: toPems(await issueClient(authority, { clusterId, name: 'rehearsal' })),
+    };
   };
 }
 
@@ -91,13 +113,13 @@ async function checkAnswer(cluster: LiveCluster, options: CallOptions): Promise<
 }
 
 /**
- * Starts a member process on existing data, on loopback and without certificates.
+ * Starts a member process on existing data, on loopback. Without a guard, it asks for no certificates.
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startNativeMember(
   options: NativeMemberOptions,
 ): Promise<StartedServer & { readonly port: number }> {
-  const { scratch, dataDir, member, encryption } = options;
+  const { scratch, dataDir, member, encryption, guard = null } = options;
   const [port = 0] = await freePorts(1);
   const address = `127.0.0.1:${port}`;
   const { dump } = await import('js-yaml');
@@ -106,8 +128,13 @@ export async function startNativeMember(
     ...(options.generation > 1 ? { generation: options.generation } : { initialMembers: [{ id: member.id, address }] }),
     member: { id: member.id, ...(member.name === undefined ? {} : { name: member.name }) },
     dataDir: path.resolve(dataDir),
-    listen: address,
-    insecureLoopback: true,
+    ...(guard === null
+      ? { listen: address, insecureLoopback: true }
+      : {
+          listen: `127.0.0.1:${guard.ports[0]}`,
+          advertise: address,
+          tls: { ca: guard.files.ca, cert: guard.files.certificate, key: guard.files.key },
+        }),
     timing: 'fast',
     machine: options.machine ?? 'kv',
     ballastBytes: 0,

@@ -40,7 +40,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   return {
     software: `etcd ${found.version}${programMinor === dataMinor ? '' : ` (the cluster was at ${dataMinor})`}`,
     start: async () => {
-      const { isolation, launch } = await isolate(copy.scratch);
+      const { isolation, guard, launch } = await isolate(copy.scratch);
       const server = await startEtcd({
         binary: found.binary,
         dataDir,
@@ -52,13 +52,14 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         ],
         readyMs: copy.startMs ?? startTimeoutMs(directory),
         user,
+        guard,
         launch,
       });
       const { endpoints, peerUrl } = server;
       // The addresses in the data belong to the real hosts, so only this endpoint is used.
       const connection = { endpoints, clusterId: null, tls: null, onlyEndpoints: true, peerUrl, user };
       const cluster = await openEtcdCluster(connection);
-      return { server, cluster, isolation, credentials: { user }, seal: null, checkWrite: null };
+      return { server, cluster, isolation, guard, credentials: { user }, seal: null, checkWrite: null };
     },
   };
 }

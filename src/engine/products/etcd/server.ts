@@ -3,6 +3,7 @@ import {
   ChildServer,
   findProgram,
   type FoundProgram,
+  type Guard,
   type Launch,
   type StartedServer,
   withDeadProxy,
@@ -15,6 +16,7 @@ import { METHODS } from './live/methods.ts';
 
 const READY_MS = 30_000;
 const STATUS_MS = 1000;
+const DEMAND_CERTIFICATES = ['--client-cert-auth', '--peer-client-cert-auth'];
 const NEEDS_USER = /user name is empty|permission denied|authentication failed|invalid auth token/;
 
 export type StartedEtcd = StartedServer & {
@@ -46,6 +48,7 @@ export interface EtcdOptions {
   /** The client's certificates, if the server uses TLS for clients and peers. Pass the server's own in `extra`. */
   readonly tls?: PemTexts | null | undefined;
   readonly launch?: Launch | undefined;
+  readonly guard?: Guard | null | undefined;
 }
 
 /** Looks for `binary`, then for `ETCD_BINARY`, then on PATH. */
@@ -58,7 +61,7 @@ export function findEtcd(binary?: string, env = process.env): Promise<FoundProgr
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
-  const { name, tls = null, user = null, binary = defaultBinary(process.env), extra = [] } = options;
+  const { name, tls = null, user = null, binary = defaultBinary(process.env), extra = [], guard = null } = options;
   const [client = 0, peer = 0] =
     options.ports === undefined ? await freePorts(2) : [options.ports.client, options.ports.peer];
   const scheme = tls === null ? 'http' : 'https';
@@ -72,9 +75,10 @@ export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
     '--initial-advertise-peer-urls': peerUrl,
     '--initial-cluster': options.initialCluster ?? `${name}=${peerUrl}`,
     '--initial-cluster-state': options.state ?? 'new',
+    ...(guard !== null && guardFlags(guard)),
   };
   const { launch = ChildServer.launch } = options;
-  const args = [...Object.entries(flags).flat(), ...extra];
+  const args = [...Object.entries(flags).flat(), ...(guard === null ? [] : DEMAND_CERTIFICATES), ...extra];
   const child = await launch('etcd', binary, args, { env: isolatedEnvironment(), ports: [client, peer] });
   const statusClient = new EtcdClient({ tls, user });
   try {
@@ -92,6 +96,20 @@ export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
     statusClient.close();
   }
   return Object.assign(child, { endpoints: [clientUrl], clientUrl, peerUrl, ports: { client, peer } });
+}
+
+/** The port for peers serves the keys too. */
+function guardFlags({ ports: [client, peer], files }: Guard): Record<string, string> {
+  return {
+    '--listen-client-urls': `https://127.0.0.1:${client}`,
+    '--cert-file': files.certificate,
+    '--key-file': files.key,
+    '--trusted-ca-file': files.ca,
+    '--listen-peer-urls': `https://127.0.0.1:${peer}`,
+    '--peer-cert-file': files.certificate,
+    '--peer-key-file': files.key,
+    '--peer-trusted-ca-file': files.ca,
+  };
 }
 
 function defaultBinary(env: NodeJS.ProcessEnv): string {

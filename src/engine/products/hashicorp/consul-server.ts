@@ -1,8 +1,12 @@
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
 import { UnreachableError } from '../../errors.ts';
 import {
   ChildServer,
   findProgram,
   type FoundProgram,
+  type Guard,
   type Launch,
   type StartedServer,
   withoutVariables,
@@ -23,6 +27,7 @@ export interface AgentOptions extends FoundProgram, DrillMember {
   readonly awaitLeader: boolean;
   readonly readyMs?: number | undefined;
   readonly launch?: Launch | undefined;
+  readonly guard?: Guard | null | undefined;
 }
 
 interface AgentSelf {
@@ -42,7 +47,7 @@ export function findConsul(binary?: string, env = process.env): Promise<FoundPro
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startConsul(options: AgentOptions): Promise<StartedServer> {
-  const { ports, extra = [], launch = ChildServer.launch } = options;
+  const { ports, extra = [], guard = null, launch = ChildServer.launch } = options;
   const [major = 0, minor = 0] = options.version.split('.').map(Number);
   const flags = {
     '-data-dir': options.dataDir,
@@ -57,6 +62,7 @@ export async function startConsul(options: AgentOptions): Promise<StartedServer>
     '-dns-port': '-1',
     '-grpc-port': '-1',
     ...((major > 1 || minor >= 14) && { '-grpc-tls-port': '-1' }),
+    ...(guard !== null && { '-http-port': '-1', '-config-file': writeGuardSettings(guard, major > 1 || minor >= 12) }),
   };
   const child = await launch(
     'consul',
@@ -72,6 +78,25 @@ export async function startConsul(options: AgentOptions): Promise<StartedServer>
     return leader !== null && (leader !== '' || !options.awaitLeader);
   }, options.readyMs ?? READY_MS);
   return Object.assign(child, { endpoints: [url] });
+}
+
+/** Nobody else may join the gossip of a guarded server, because it would make such a node a member. */
+export function makeGossipKey(): string {
+  return crypto.randomBytes(32).toString('base64');
+}
+
+/** The settings cover the port for other servers too. They are in a file, because everybody can see the arguments. */
+function writeGuardSettings({ ports, files }: Guard, hasTlsBlock: boolean): string {
+  const demands = { verify_incoming: true, verify_outgoing: true };
+  const defaults = { ca_file: files.ca, cert_file: files.certificate, key_file: files.key, ...demands };
+  const settings = {
+    ports: { https: ports[0] },
+    encrypt: makeGossipKey(),
+    ...(hasTlsBlock ? { tls: { defaults } } : defaults),
+  };
+  const file = path.join(path.dirname(files.key), 'consul.json');
+  fs.writeFileSync(file, JSON.stringify(settings), { mode: 0o600 });
+  return file;
 }
 
 /** `leader` is the leader's Raft address. @throws {UnreachableError} */

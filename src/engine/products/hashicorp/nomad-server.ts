@@ -3,11 +3,12 @@ import {
   ChildServer,
   findProgram,
   type FoundProgram,
+  type Guard,
   type StartedServer,
   withoutVariables,
 } from '../../live/servers/child-server.ts';
 import { HttpClient } from '../../system/http.ts';
-import type { AgentOptions } from './consul-server.ts';
+import { type AgentOptions, makeGossipKey } from './consul-server.ts';
 
 const READY_MS = 60_000;
 const STATUS_MS = 2000;
@@ -23,11 +24,11 @@ export function findNomad(binary?: string, env = process.env): Promise<FoundProg
 }
 
 /**
- * Starts a Nomad server on loopback, without TLS and without a client, so it runs no job.
+ * Starts a Nomad server on loopback and without a client, so it runs no job.
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startNomad(options: NomadOptions): Promise<StartedServer> {
-  const { dataDir, ports, launch = ChildServer.launch } = options;
+  const { dataDir, ports, guard = null, launch = ChildServer.launch } = options;
   const configFile = `${dataDir}.hcl`;
   const url = `http://127.0.0.1:${ports.client}`;
   const lines = [
@@ -36,12 +37,14 @@ export async function startNomad(options: NomadOptions): Promise<StartedServer> 
     'bind_addr = "127.0.0.1"',
     'log_level = "warn"',
     'disable_update_check = true',
-    `ports { http = ${ports.client} rpc = ${ports.peer} serf = ${ports.gossip} }`,
+    `ports { http = ${guard?.ports[0] ?? ports.client} rpc = ${ports.peer} serf = ${ports.gossip} }`,
     'advertise { http = "127.0.0.1" rpc = "127.0.0.1" serf = "127.0.0.1" }',
     // By default, Nomad registers with the Consul agent of this machine, and joins the servers that it finds there.
     'consul { address = "127.0.0.1:1" auto_advertise = false server_auto_join = false client_auto_join = false }',
+    ...(guard === null ? [] : guardSettings(guard)),
     'server {',
     'enabled = true',
+    ...(guard === null ? [] : [`encrypt = "${makeGossipKey()}"`]),
     ...(options.serverSettings ?? []),
     '}',
   ];
@@ -58,4 +61,10 @@ export async function startNomad(options: NomadOptions): Promise<StartedServer> 
     return answer?.status === 200 && expected.test(answer.body);
   }, options.readyMs ?? READY_MS);
   return Object.assign(child, { endpoints: [url] });
+}
+
+function guardSettings({ files }: Guard): string[] {
+  const paths = Object.entries({ ca_file: files.ca, cert_file: files.certificate, key_file: files.key });
+  const named = paths.map(([name, file]) => `${name} = ${JSON.stringify(file)}`);
+  return ['tls {', 'http = true', 'rpc = true', 'verify_https_client = true', ...named, '}'];
 }

@@ -4,6 +4,7 @@ import {
   ChildServer,
   findProgram,
   type FoundProgram,
+  type Guard,
   type Launch,
   type StartedServer,
   withoutVariables,
@@ -27,6 +28,7 @@ export interface VaultOptions extends Pick<FoundProgram, 'binary'>, DrillMember 
   readonly storageSettings?: readonly string[] | undefined;
   readonly readyMs?: number | undefined;
   readonly launch?: Launch | undefined;
+  readonly guard?: Guard | null | undefined;
 }
 
 const SEAL_STATUS = z
@@ -63,12 +65,12 @@ export async function findVault(
 }
 
 /**
- * Starts a Vault or OpenBao server on loopback, without TLS. It returns when the server answers, which is then sealed
+ * Starts a Vault or OpenBao server on loopback. It returns when the server answers, which is then sealed
  * or not yet initialised.
  * @throws {UnreachableError} When it does not start. The message includes the end of its log.
  */
 export async function startVault(options: VaultOptions): Promise<StartedServer> {
-  const { dataDir, ports, configFile = `${dataDir}.hcl`, launch = ChildServer.launch } = options;
+  const { dataDir, ports, configFile = `${dataDir}.hcl`, guard = null, launch = ChildServer.launch } = options;
   const url = `http://127.0.0.1:${ports.client}`;
   const lines = [
     'storage "raft" {',
@@ -77,9 +79,9 @@ export async function startVault(options: VaultOptions): Promise<StartedServer> 
     ...(options.storageSettings ?? []),
     '}',
     'listener "tcp" {',
-    `address = "127.0.0.1:${ports.client}"`,
+    `address = "127.0.0.1:${guard?.ports[0] ?? ports.client}"`,
     `cluster_address = "127.0.0.1:${ports.peer}"`,
-    'tls_disable = true',
+    ...(guard === null ? ['tls_disable = true'] : guardSettings(guard)),
     '}',
     `api_addr = "${url}"`,
     `cluster_addr = "https://127.0.0.1:${ports.peer}"`,
@@ -95,6 +97,13 @@ export async function startVault(options: VaultOptions): Promise<StartedServer> 
   });
   await child.ready(async () => (await readSealStatus(url)) !== null, options.readyMs ?? READY_MS);
   return Object.assign(child, { endpoints: [url] });
+}
+
+/** The port for other servers always demands a certificate of the cluster's own. */
+function guardSettings({ files }: Guard): string[] {
+  const paths = { tls_client_ca_file: files.ca, tls_cert_file: files.certificate, tls_key_file: files.key };
+  const named = Object.entries(paths).map(([name, file]) => `${name} = ${JSON.stringify(file)}`);
+  return ['tls_require_and_verify_client_cert = true', ...named];
 }
 
 /** Needs no token. Returns null if the server does not answer. */

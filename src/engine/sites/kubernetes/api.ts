@@ -5,12 +5,15 @@ import { type ShellCommand, shellCommand, type Word } from '../../model/command.
 import { printable } from '../../model/control-characters.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { type HttpAnswer, HttpClient, type HttpRequest, NoAnswerError } from '../../system/http.ts';
+import type { PrivateListener } from '../../system/private-listener.ts';
 import { withinTimeLimit } from '../../system/time-limit.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError, type HostFault } from '../host.ts';
 import { newSocketPath } from '../tether.ts';
+import { type ForwardLink, openForwardLink } from './forward-link.ts';
 import { type Context, type Daemon, lastLine, startDaemon } from './kubectl.ts';
 import type * as objects from './objects.ts';
+import { openProxyHop } from './proxy-hop.ts';
 
 interface Kinds {
   pods: objects.Pod;
@@ -31,6 +34,16 @@ interface Kinds {
 }
 
 type Method = NonNullable<HttpRequest['method']>;
+
+/** A running `kubectl proxy`. */
+interface Proxy {
+  readonly daemon: Daemon;
+  readonly socketPath: string;
+  readonly client: HttpClient;
+}
+
+/** Port-forwards need a kubectl of their own where the API server is behind a proxy. */
+type Way = 'usual' | 'detour';
 
 export type Kind = keyof Kinds;
 
@@ -126,7 +139,8 @@ export class Api {
   /** Set while the lease is held. An API server that does not answer is then waited for. */
   isPatient = false;
 
-  private proxy: Promise<{ daemon: Daemon; client: HttpClient }> | null = null;
+  private readonly proxies = new Map<Way, Promise<Proxy>>();
+  private hop: Promise<PrivateListener> | null = null;
 
   constructor(
     readonly context: Context,
@@ -178,6 +192,12 @@ export class Api {
     return (await this.json<{ status: { allowed: boolean } }>('POST', path, review)).status.allowed;
   }
 
+  /** Opens a link to the ports of a pod. Null if that is refused, or not answered in time. */
+  async forward(pod: string, timeoutMs: number): Promise<ForwardLink | null> {
+    const { socketPath } = await this.connect(this.context.detour === undefined ? 'usual' : 'detour');
+    return openForwardLink(socketPath, `${this.pathOf('pods', pod)}/portforward`, timeoutMs);
+  }
+
   /** A kubectl command for the operator to type, in this context and namespace. */
   command(...words: readonly Word[]): ShellCommand {
     return shellCommand('kubectl', ...this.context.flags, '-n', this.namespace, ...words);
@@ -189,9 +209,12 @@ export class Api {
   }
 
   async close(): Promise<void> {
-    const { proxy } = this;
-    this.proxy = null;
-    (await proxy?.catch(() => null))?.daemon.end();
+    const proxies = [...this.proxies.values()];
+    this.proxies.clear();
+    for (const proxy of proxies) (await proxy.catch(() => null))?.daemon.end();
+    const { hop } = this;
+    this.hop = null;
+    (await hop)?.close();
   }
 
   private pathOf(kind: Kind, name?: string, namespace = this.namespace): string {
@@ -268,22 +291,32 @@ export class Api {
     });
   }
 
-  private async connect(): Promise<{ daemon: Daemon; client: HttpClient }> {
-    const known = (this.proxy ??= this.startProxy());
+  private async connect(way: Way = 'usual'): Promise<Proxy> {
+    const start = (): Promise<Proxy> => {
+      const started = this.proxies.get(way) ?? this.startProxy(way);
+      this.proxies.set(way, started);
+      return started;
+    };
+    const known = start();
     const proxy = await known;
     if (!proxy.daemon.hasEnded()) return proxy;
-    if (this.proxy === known) this.proxy = null;
-    return (this.proxy ??= this.startProxy());
+    if (this.proxies.get(way) === known) this.proxies.delete(way);
+    return start();
   }
 
-  private async startProxy(): Promise<{ daemon: Daemon; client: HttpClient }> {
+  private async startProxy(way: Way): Promise<Proxy> {
     const socketPath = newSocketPath();
     if (socketPath === null) throw this.failure(null, 'no directory for a socket can be made in TMPDIR or /tmp');
     // Rancher and other gateways serve a cluster below a path.
     const hasPath = /^\w+:\/\/[^/]+\/./.test(this.context.server);
     const words = ['proxy', `--unix-socket=${socketPath}`, ...(hasPath ? ['--append-server-path'] : [])];
+    const { server, detour } = this.context;
+    if (way === 'detour' && detour !== undefined) {
+      const { address } = await (this.hop ??= openProxyHop(detour.proxy, server));
+      words.push(`--server=${server.replace(/(?<=:\/\/)[^/]+/, address)}`, `--tls-server-name=${detour.serverName}`);
+    }
     const daemon = await startDaemon(this.context, words);
     if (daemon.greeting === null) throw this.failure(null, lastLine(daemon.complaints()));
-    return { daemon, client: new HttpClient({ socketPath }) };
+    return { daemon, socketPath, client: new HttpClient({ socketPath }) };
   }
 }

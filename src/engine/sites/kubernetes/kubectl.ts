@@ -8,6 +8,8 @@ import { tryParseJson } from '../../model/is-record.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { orElse } from '../../system/or-else.ts';
 import { run } from '../../system/process.ts';
+import { findProxy } from '../../system/proxy-variables.ts';
+import { hostOf } from '../../system/route.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { tether } from '../tether.ts';
 
@@ -23,16 +25,23 @@ export interface Context {
   readonly namespace: string;
   /** The URL of the API server. */
   readonly server: string;
+  /** Set if kubectl reaches that server through a proxy. Its URL may hold a password. */
+  readonly detour?: { readonly proxy: string; readonly serverName: string };
   /** The flags that choose it. */
   readonly flags: readonly string[];
 }
 
+const CLUSTER = z.object({
+  server: z.string(),
+  'proxy-url': z.string().optional(),
+  'tls-server-name': z.string().optional(),
+});
 const CONFIGURATION = z.object({
   'current-context': z.string().optional(),
   contexts: z
     .array(z.object({ name: z.string(), context: z.object({ cluster: z.string(), namespace: z.string().optional() }) }))
     .nullish(),
-  clusters: z.array(z.object({ name: z.string(), cluster: z.object({ server: z.string() }) })).nullish(),
+  clusters: z.array(z.object({ name: z.string(), cluster: CLUSTER })).nullish(),
 });
 const OWN_NAMESPACE = '/var/run/secrets/kubernetes.io/serviceaccount/namespace';
 const START_MS = 60_000;
@@ -55,9 +64,14 @@ export async function findContext(options: KubectlOptions): Promise<Context> {
   const contexts = configuration.contexts ?? [];
   const name = options.context ?? configuration['current-context'] ?? '';
   const found = contexts.find((each) => each.name === name)?.context;
-  const server = configuration.clusters?.find((each) => each.name === found?.cluster)?.cluster.server;
-  if (found !== undefined && server !== undefined)
-    return { name, namespace: found.namespace || 'default', server, flags: flagsOf({ ...options, context: name }) };
+  const cluster = configuration.clusters?.find((each) => each.name === found?.cluster)?.cluster;
+  if (found !== undefined && cluster !== undefined)
+    return {
+      name,
+      namespace: found.namespace || 'default',
+      ...locate(cluster),
+      flags: flagsOf({ ...options, context: name }),
+    };
   const inside = process.env['KUBERNETES_SERVICE_HOST'];
   if (name === '' && inside) {
     const namespace = orElse(() => readTextFile(OWN_NAMESPACE, 1024).trim(), 'default');
@@ -69,6 +83,13 @@ export async function findContext(options: KubectlOptions): Promise<Context> {
       ? 'Name your configuration with --kubeconfig or KUBECONFIG'
       : `Choose one with --context: ${contexts.map((each) => each.name).join(', ')}`,
   );
+}
+
+function locate(cluster: z.infer<typeof CLUSTER>): Pick<Context, 'server' | 'detour'> {
+  const { server } = cluster;
+  const variable = orElse(() => findProxy(server, process.env)?.variable, undefined);
+  const proxy = cluster['proxy-url'] || (variable && process.env[variable]?.trim());
+  return proxy ? { server, detour: { proxy, serverName: cluster['tls-server-name'] || hostOf(server) } } : { server };
 }
 
 async function readConfiguration({ kubeconfig }: KubectlOptions): Promise<z.infer<typeof CONFIGURATION>> {

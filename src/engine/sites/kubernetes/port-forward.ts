@@ -1,26 +1,22 @@
-import net from 'node:net';
+import type net from 'node:net';
+import type { Duplex } from 'node:stream';
+import { listenPrivately, type PrivateListener } from '../../system/private-listener.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError, type Reach } from '../host.ts';
 import { SEE_ROLE } from './api.ts';
-import { type Daemon, startDaemon } from './kubectl.ts';
+import type { ForwardLink } from './forward-link.ts';
 import { isNodeLost, isRunning } from './pod-standing.ts';
 import type { Workload } from './workload.ts';
 
 const START_MS = 20_000;
 
-/** A running `kubectl port-forward` through which the server has been reached. */
-interface Tunnel {
-  readonly daemon: Daemon;
-  readonly port: number;
-}
-
 /**
- * A port on this machine that leads to a port of a pod. kubectl gives up at the first connection that fails, and when
- * the pod is replaced. So this port is the tool's own, and kubectl is started again whenever it is needed.
+ * A port on this machine that leads to a port of a pod. A link is given up at the first connection that fails, and when
+ * the pod is replaced. The port stays, and a new link is opened whenever it is needed.
  */
 export class PortForward {
-  private tunnel: Promise<Tunnel | Reach> | null = null;
-  private listening: Promise<net.Server> | null = null;
+  private tunnel: Promise<ForwardLink | Reach> | null = null;
+  private listening: Promise<PrivateListener> | null = null;
 
   constructor(
     private readonly workload: Workload,
@@ -34,8 +30,7 @@ export class PortForward {
   }
 
   async address(): Promise<string> {
-    const server = await (this.listening ??= this.listen());
-    return `127.0.0.1:${(server.address() as net.AddressInfo).port}`;
+    return (await (this.listening ??= this.listen())).address;
   }
 
   /** Forgets that the server was reached. The port on this machine stays valid. */
@@ -43,7 +38,7 @@ export class PortForward {
     const { tunnel } = this;
     this.tunnel = null;
     const open = await tunnel?.catch(() => null);
-    if (typeof open === 'object') open?.daemon.end();
+    if (typeof open === 'object') open?.end();
   }
 
   async close(): Promise<void> {
@@ -52,30 +47,27 @@ export class PortForward {
     await this.reset();
   }
 
-  private async open(timeoutMs: number): Promise<Tunnel | Reach> {
+  private async open(timeoutMs: number): Promise<ForwardLink | Reach> {
     const isNew = this.tunnel === null;
     const known = (this.tunnel ??= this.start(timeoutMs));
     const forget = (): void => void (this.tunnel === known && (this.tunnel = null));
     const tunnel = await known.catch((error: unknown) => (forget(), Promise.reject(error as Error)));
-    if (typeof tunnel !== 'string' && isWorking(tunnel.daemon)) return tunnel;
+    if (typeof tunnel !== 'string' && tunnel.isWorking) return tunnel;
     forget();
     if (typeof tunnel === 'string') return tunnel;
-    tunnel.daemon.end();
+    tunnel.end();
     return isNew ? 'closed' : this.open(timeoutMs);
   }
 
-  private async start(timeoutMs: number): Promise<Tunnel | Reach> {
+  private async start(timeoutMs: number): Promise<ForwardLink | Reach> {
     const { pod } = this;
     const { api } = this.workload;
     const found = await api.get('pods', pod);
     // What a lost node has last reported may no longer be true.
     if (found !== null && isNodeLost(found, await this.workload.nodeOf(found)) === true) return 'silent';
     if (!isRunning(found)) return 'closed';
-    const words = ['port-forward', `--namespace=${api.namespace}`, '--address=127.0.0.1', pod, `:${this.port}`];
-    const daemon = await startDaemon(api.context, words, START_MS);
-    const port = Number(/127\.0\.0\.1:(\d+)/.exec(daemon.greeting ?? '')?.[1]);
-    if (port > 0) return probe({ daemon, port }, timeoutMs);
-    daemon.end();
+    const link = await api.forward(pod, START_MS);
+    if (link !== null) return probe(link, this.port, timeoutMs);
     if (await api.may('create', 'pods/portforward', pod)) return 'silent';
     throw new HostError(
       pod,
@@ -85,44 +77,37 @@ export class PortForward {
     );
   }
 
-  private async listen(): Promise<net.Server> {
-    const server = net.createServer({ noDelay: true }, (socket) => {
-      socket.on('error', () => undefined).unref();
+  private listen(): Promise<PrivateListener> {
+    return listenPrivately((socket) => {
       this.open(START_MS).then(
-        (tunnel) => (typeof tunnel === 'string' ? socket.destroy() : carry(socket, tunnel.port)),
+        (link) =>
+          typeof link === 'string' || socket.destroyed ? socket.destroy() : carry(socket, link.connect(this.port)),
         () => socket.destroy(),
       );
     });
-    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, '127.0.0.1', resolve));
-    return server.unref();
   }
 }
 
-function isWorking(daemon: Daemon): boolean {
-  return !daemon.hasEnded() && daemon.complaints() === '';
-}
-
 /**
- * kubectl accepts every connection. If the pod refuses it, kubectl complains and then closes it. Any server answers or
+ * The kubelet accepts every connection. If the pod refuses it, the kubelet complains and closes it. Any server answers or
  * closes a connection that begins with a request for nothing.
  */
-async function probe(tunnel: Tunnel, timeoutMs: number): Promise<Tunnel | Reach> {
-  const socket = net.connect(tunnel.port, '127.0.0.1').on('error', () => undefined);
-  await new Promise((resolve) => {
-    socket.setTimeout(timeoutMs, () => resolve(null)).once('close', resolve);
-    socket.end('OPTIONS * HTTP/1.0\r\n\r\n').resume();
+async function probe(link: ForwardLink, port: number, timeoutMs: number): Promise<ForwardLink | Reach> {
+  const stream = link.connect(port);
+  const hasAnswered = await new Promise<boolean>((resolve) => {
+    const timer = setTimeout(resolve, timeoutMs, false);
+    const end = (withAnswer: boolean): void => (clearTimeout(timer), resolve(withAnswer));
+    stream.on('data', () => end(true)).once('end', () => end(false));
+    stream.end('OPTIONS * HTTP/1.0\r\n\r\n');
   });
-  socket.unref();
-  if (socket.bytesRead === 0) await sleep(25);
-  if (isWorking(tunnel.daemon)) return tunnel;
-  tunnel.daemon.end();
+  if (!hasAnswered) await sleep(25);
+  if (link.isWorking) return link;
+  link.end();
   return 'closed';
 }
 
-/** A connection that is reset would end kubectl, and all other connections with it. So the answer is always read out. */
-function carry(socket: net.Socket, port: number): void {
-  if (socket.destroyed) return;
-  const upstream = net.connect({ port, host: '127.0.0.1', noDelay: true }).unref();
+/** A connection that is reset could end the link, and all other connections with it. So the answer is always read out. */
+function carry(socket: net.Socket, upstream: Duplex): void {
   upstream.on('error', () => socket.destroy());
   socket.pipe(upstream).pipe(socket);
   socket.once('close', () => upstream.unpipe(socket).end().resume());

@@ -1,6 +1,7 @@
 // A pod outlives its kubelet, and a port-forward does not. Such a pod is reached with nc from the side of another.
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
-import net from 'node:net';
+import type net from 'node:net';
+import { listenPrivately, type PrivateListener } from '../../system/private-listener.ts';
 import { splitAddress } from '../../system/route.ts';
 import type { Host } from '../host.ts';
 
@@ -11,7 +12,7 @@ export interface RelayPlace extends Pick<Host, 'run'> {
 
 /** Ports on this machine that lead to addresses as a container reaches them. Each connection has its own kubectl. */
 export class Relay {
-  private readonly servers = new Map<string, Promise<net.Server>>();
+  private readonly servers = new Map<string, Promise<PrivateListener>>();
   private readonly sockets = new Set<net.Socket>();
 
   constructor(private readonly place: RelayPlace) {}
@@ -19,7 +20,7 @@ export class Relay {
   async forward(address: string): Promise<string> {
     const listening = this.servers.get(address) ?? this.listen(address);
     this.servers.set(address, listening);
-    return `127.0.0.1:${((await listening).address() as net.AddressInfo).port}`;
+    return (await listening).address;
   }
 
   async close(): Promise<void> {
@@ -28,14 +29,11 @@ export class Relay {
     this.servers.clear();
   }
 
-  private async listen(address: string): Promise<net.Server> {
-    const server = net.createServer({ noDelay: true }, (socket) => {
-      this.sockets.add(socket);
-      socket.on('error', () => undefined).once('close', () => this.sockets.delete(socket));
-      this.carry(socket.unref(), address).catch(() => socket.destroy());
+  private listen(address: string): Promise<PrivateListener> {
+    return listenPrivately((socket) => {
+      this.sockets.add(socket.once('close', () => this.sockets.delete(socket)));
+      this.carry(socket, address).catch(() => socket.destroy());
     });
-    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, '127.0.0.1', resolve));
-    return server.unref();
   }
 
   private async carry(socket: net.Socket, address: string): Promise<void> {

@@ -1,9 +1,10 @@
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import fs from 'node:fs';
-import net from 'node:net';
+import type net from 'node:net';
 import { UsageError } from '../../errors.ts';
 import { MACHINE_ABILITIES } from '../abilities.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
+import { listenPrivately, type PrivateListener } from '../../system/private-listener.ts';
 import { run } from '../../system/process.ts';
 import { sleep } from '../../system/wait.ts';
 import { type Host, HostError, type HostResult, type HostRunOptions, type Reach } from '../host.ts';
@@ -129,7 +130,7 @@ class SshClient {
   private secondTryFailedAt = -Infinity;
   private link: Promise<Link> | null = null;
   private readonly children = new Set<ChildProcess>();
-  private readonly forwards = new Map<string, Promise<net.Server>>();
+  private readonly forwards = new Map<string, Promise<PrivateListener>>();
   /** The addresses to which sshd has already opened a connection, so that it is known to allow that. */
   private readonly forwardable = new Set<string>();
   /** Connections that a probe has just opened, and on which nothing has been sent, by their address. */
@@ -249,7 +250,7 @@ class SshClient {
     const listening = this.forwards.get(address) ?? this.listen(address);
     this.forwards.set(address, listening);
     try {
-      return `127.0.0.1:${((await listening).address() as net.AddressInfo).port}`;
+      return (await listening).address;
     } catch (error) {
       this.forwards.delete(address);
       throw error;
@@ -382,17 +383,15 @@ class SshClient {
   }
 
   /** Each connection gets an `ssh -W`, so the local port stays valid when the host is connected to again. */
-  private async listen(address: string): Promise<net.Server> {
+  private async listen(address: string): Promise<PrivateListener> {
     if (!this.forwardable.has(address)) await this.reachByForwarding(address, FORWARD_PROBE_MS);
-    const server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-      socket.on('error', () => undefined).unref();
+    const accept = (socket: net.Socket): void => {
       this.connect().then(
         (link) => this.carry(socket, link, address),
         () => socket.destroy(),
       );
-    });
-    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, '127.0.0.1', resolve));
-    return server.unref();
+    };
+    return listenPrivately(accept, { allowHalfOpen: true });
   }
 
   private carry(socket: net.Socket, link: Link, address: string): void {

@@ -76,14 +76,23 @@ describe('the isolation of a rehearsed server', function () {
     assert.deepEqual(await once(other, 'exit'), [7, null]);
   });
 
-  it('says why there is no namespace, and then claims no more than the settings', async () => {
+  it('says why there is no namespace, and stops a server that then admits clients without a certificate', async () => {
     const refusing = '#!/bin/sh\necho "unshare: Operation not permitted" >&2\nexit 1\n';
     fs.writeFileSync(path.join(scratch, 'unshare'), refusing, { mode: 0o755 });
     process.env['PATH'] = `${scratch}:${ownPath}`;
-    const { isolation, seen } = await startStandIn();
+    const { isolation, guard, launch } = await isolate(scratch);
     assert.equal(isolation.kind, 'settings');
     assert.match(isolation.detail, /does not allow one \(unshare: Operation not permitted\)/);
-    assert.deepEqual([seen['reached'], seen['proxy']], [true, 'http://127.0.0.1:1']);
+    const args = ['-e', STAND_IN, String(guard?.ports[0]), String(outsidePort)];
+    server = await launch('stand-in', process.execPath, args, { env: process.env, ports: [port] });
+    port = guard?.ports[0] ?? 0;
+    let seen: Record<string, unknown> | null = null;
+    const ready = server.ready(async () => (seen = await ask().catch(() => null)) !== null, 60_000);
+    await assert.rejects(
+      ready,
+      (error) => error instanceof UnprovenError && /without a certificate/.test(error.message),
+    );
+    assert.deepEqual([seen?.['reached'], seen?.['proxy'], server.hasEnded], [true, 'http://127.0.0.1:1', true]);
   });
 
   it('shows a confined program only the named files', async () => {

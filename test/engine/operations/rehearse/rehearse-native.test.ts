@@ -41,6 +41,17 @@ describe('rehearsal of a native plan, on a real member process', function () {
     fs.rmSync(scratch, { recursive: true, force: true });
   });
 
+  it('passes with a certificate of its own where it gets no namespace', async () => {
+    const { PATH } = process.env;
+    fs.writeFileSync(path.join(root, 'unshare'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+    process.env['PATH'] = `${root}:${PATH}`;
+    const report = await rehearse(plan, { scratch, program: BUILT_PROGRAM }).finally(
+      () => (process.env['PATH'] = PATH),
+    );
+    fs.rmSync(path.join(root, 'unshare'));
+    assert.deepEqual([report.verdict, report.isolation?.kind], ['pass', 'settings'], JSON.stringify(report, null, 1));
+  });
+
   it('passes, only reads the source, and leaves nothing behind', async () => {
     const before = treeFingerprint(source, 'bytes');
     const report = await rehearse(plan, { scratch, program: BUILT_PROGRAM });

@@ -12,6 +12,7 @@ import { parseVersion } from '../../../model/version.ts';
 import type { LogPosition } from '../../../model/raft.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
+import { makeLoopbackPair } from '../../../system/x509.ts';
 import { readEtcdDb } from '../disk/db/index.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
@@ -87,7 +88,7 @@ export async function applyInScratch(
   }
   const hasConfState = (parseVersion(server.version)?.[1] ?? 0) >= FIRST_MINOR_WITH_CONF_STATE;
   const dataDir = path.join(scratch, 'server');
-  const run = isRemote ? runOnHost(server) : await runHere(server, scratch);
+  const run = isRemote ? await runOnHost(server) : await runHere(server, scratch);
   try {
     while (last.index < log.last.index) {
       const from = last;
@@ -121,7 +122,7 @@ export async function applyInScratch(
 type RunRound = (round: { dataDir: string; db: string; timeoutMs: number; isDone: () => boolean }) => Promise<string>;
 
 async function runHere({ binary }: FoundProgram, scratch: string): Promise<RunRound> {
-  const { launch } = await isolate(scratch);
+  const { guard, launch } = await isolate(scratch);
   return async ({ dataDir, timeoutMs, isDone }) => {
     const started = await startEtcd({
       binary,
@@ -131,6 +132,7 @@ async function runHere({ binary }: FoundProgram, scratch: string): Promise<RunRo
       // The file changes while it is read.
       isReady: () => orElse(isDone, false),
       readyMs: timeoutMs,
+      guard,
       launch,
     });
     await started.kill();
@@ -143,7 +145,9 @@ async function runHere({ binary }: FoundProgram, scratch: string): Promise<RunRo
  * removes the server from its cluster, which makes it close its db and exit. With a file of settings, etcd ignores the
  * variables of the container, which name the real data and the real cluster.
  */
-function runOnHost(program: RemoteProgram): RunRound {
+async function runOnHost(program: RemoteProgram): Promise<RunRound> {
+  // A container may share its loopback with others, or with its host. Nobody else gets this key.
+  const pair = program.isContained ? await makeLoopbackPair() : null;
   return ({ dataDir, db, timeoutMs }) =>
     program.run({
       directory: dataDir,
@@ -151,9 +155,18 @@ function runOnHost(program: RemoteProgram): RunRound {
       timeoutMs,
       prepare(place) {
         // The loopback interface of a new namespace is down.
-        const [client, peer] = [1, 2].map((n) =>
-          program.isContained ? 'http://127.0.0.1:0' : `unix://localhost:${n}`,
-        );
+        const [client, peer] = [1, 2].map((n) => (pair !== null ? 'https://127.0.0.1:0' : `unix://localhost:${n}`));
+        const [certificate, key] = ['own.crt', 'own.key'].map((name) => `${place}/${name}`);
+        const security = {
+          'cert-file': certificate,
+          'key-file': key,
+          'trusted-ca-file': certificate,
+          'client-cert-auth': true,
+        };
+        if (pair !== null) {
+          fs.writeFileSync(path.join(dataDir, 'own.crt'), pair.certificate);
+          fs.writeFileSync(path.join(dataDir, 'own.key'), pair.key, { mode: 0o600 });
+        }
         const settings = {
           name: SELF.name,
           'data-dir': place,
@@ -162,6 +175,7 @@ function runOnHost(program: RemoteProgram): RunRound {
           'listen-peer-urls': peer,
           'quota-backend-bytes': -1,
           'enable-grpc-gateway': false,
+          ...(pair !== null && { 'client-transport-security': security, 'peer-transport-security': security }),
         };
         fs.writeFileSync(path.join(dataDir, SETTINGS_FILE), JSON.stringify(settings));
         return ['--config-file', `${place}/${SETTINGS_FILE}`];

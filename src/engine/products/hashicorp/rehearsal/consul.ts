@@ -43,7 +43,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
     software: `Consul ${found.version}`,
     start: async () => {
       for (const name of NAMES_ADDRESSES) fs.rmSync(path.join(directory, name), { recursive: true, force: true });
-      const { isolation, launch } = await isolate(copy.scratch);
+      const { isolation, guard, launch } = await isolate(copy.scratch);
       const [client = 0, peer = 0, gossip = 0] = await freePorts(3);
       const server = await startConsul({
         ...found,
@@ -56,10 +56,11 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         ],
         awaitLeader: true,
         readyMs: copy.startMs ?? startTimeoutMs(directory),
+        guard,
         launch,
       });
       const [url = ''] = server.endpoints;
-      return { server, cluster: agentCluster('consul', url), isolation, seal: null, checkWrite: null };
+      return { server, cluster: agentCluster('consul', url), isolation, guard, seal: null, checkWrite: null };
     },
   };
 }

@@ -43,7 +43,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
     start: async () => {
       // The gossip state lists the other servers, and Nomad would try to reach them.
       fs.rmSync(path.join(directory, 'server/serf'), { recursive: true, force: true });
-      const { isolation, launch } = await isolate(copy.scratch);
+      const { isolation, guard, launch } = await isolate(copy.scratch);
       const [client = 0, peer = 0, gossip = 0] = await freePorts(3);
       const server = await startNomad({
         ...found,
@@ -54,6 +54,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         serverSettings: ['num_schedulers = 0', ...(hasWal ? ['raft_logstore { backend = "wal" }'] : [])],
         awaitLeader: true,
         readyMs: copy.startMs ?? startTimeoutMs(directory),
+        guard,
         launch,
       }).catch((error: unknown) => {
         if (!(error instanceof UnreachableError) || !KEYRING_LOCKED.test(error.message)) throw error;
@@ -64,6 +65,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         server,
         cluster: agentCluster('nomad', url),
         isolation,
+        guard,
         seal: null,
         checkWrite: (options) => checkWrite(url, options),
       };

@@ -8,6 +8,7 @@ import { ProtobufReader } from '../../../formats/protobuf.ts';
 import type { CallOptions } from '../../../live/cluster.ts';
 import { pointClientAt, type VariableChanges } from '../../../live/point-client.ts';
 import { programMissing, type StartedServer, startTimeoutMs } from '../../../live/servers/child-server.ts';
+import { findWayIn } from '../../../live/servers/guard.ts';
 import { hasNetwork, isolate } from '../../../live/servers/isolation.ts';
 import {
   type BackupRules,
@@ -102,7 +103,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
   const hasKeys = getsKeys(copy);
   const licence = process.env['VAULT_LICENSE_PATH'];
   const paths = [directory, configFile, ...(licence ? [path.resolve(licence)] : [])];
-  const { isolation, isConfined, launch } = await isolate(
+  const { isolation, isConfined, guard, launch } = await isolate(
     scratch,
     hasKeys ? { program: found.binary, probe: ['version'], paths } : undefined,
   );
@@ -119,6 +120,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
       ...(layoutAt(directory)?.store === 'raft-wal' ? ['raft_wal = "true"'] : []),
     ],
     readyMs,
+    guard,
     launch,
   });
   const [url = ''] = server.endpoints;
@@ -128,6 +130,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
     server,
     cluster: new LoneVault(url, directory),
     isolation,
+    guard,
     get credentials() {
       return { token: copy.token?.('vault') ?? null };
     },
@@ -139,10 +142,12 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
             'it stayed sealed, so nothing was decrypted, read or written. To rehearse that too, add --unseal-command',
           );
         refuseUnisolated(isolation, isConfined, copy.overrides ?? []);
+        const { endpoints, tls } = await findWayIn([url], guard);
+        const files = guard === null || tls === null ? {} : { files: guard.files };
         await giveKeys(
           copy,
           server,
-          pointClientAt(conventions.vault.variables, { endpoints: [url] }, process.env),
+          pointClientAt(conventions.vault.variables, { endpoints, ...files }, process.env),
           `${program} operator unseal -address=${url}`,
         );
         await awaitActive(server, readyMs);

@@ -13,6 +13,7 @@ import { PRODUCTS } from '../../../products/index.ts';
 import type { Vitals } from '../../../live/health-rules.ts';
 import { counted, showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
+import { noteOwnSocket } from '../../../system/private-listener.ts';
 import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
 import { isValidFor, showNames } from '../host/certificates.ts';
 import type { EndpointRow } from '../../../cluster/endpoints.ts';
@@ -182,6 +183,7 @@ async function readCertificate(
     let raw: Buffer | undefined;
     const look = (): void => void (raw ??= (socket.getPeerCertificate() as { raw?: Buffer } | null)?.raw);
     const socket = tls.connect(options, () => (look(), end()));
+    noteOwnSocket(socket);
     // With TLS 1.2, a server that wants a client certificate fails the handshake, but only after the keys are derived.
     socket.on('keylog', look);
     const end = (): void => {
