@@ -3,9 +3,10 @@ import {
   type CommandId,
   type ConnectionFlags,
   formatArguments,
+  formatCommand,
   placeholder,
   PROGRAM,
-  withSudoPasswordFile,
+  withGivenFlags,
 } from '../../engine/model/command.ts';
 
 // The code that writes a hint knows a connection, and not the flags that opened it. Without them, the command in the
@@ -32,18 +33,24 @@ const COMMANDS = new RegExp(
   `${PROGRAM} (?:(?:${WITHOUT_ARGUMENTS.join('|')})(?! host| join| -)|(?:${WITH_ARGUMENTS.join('|')}) .+?(?=\\. |$))`,
   'gm',
 );
-const UNKNOWN_HOSTS = formatArguments({ id: '', args: [], flags: { host: placeholder('hosts') } });
+const ON_UNKNOWN_HOSTS = new RegExp(`${PROGRAM} recover run --host <hosts>(?! -)`, 'g');
 const IS_COMPLETE = / --(?:help|endpoint|host|container|statefulset|lab|profile|from)\b/;
 
 /** Adds the flags that name the cluster to the commands in a hint or a fix that lack them. */
 export function nameCluster(text: string, connection: ConnectionFlags): string {
-  const flags = formatArguments({ id: '', args: [], flags: connection });
-  if (flags === '') return text;
+  if (formatArguments({ id: '', args: [], flags: connection }) === '') return text;
   // Hosts that were named may be only a part of the cluster, but a StatefulSet is all of it.
-  const named = connection.statefulset === undefined ? text : text.replaceAll(UNKNOWN_HOSTS, () => flags);
-  const all = formatArguments(withSudoPasswordFile({ id: '', args: [], flags: connection }));
-  const complete = (found: string): string => `${found} ${found.includes(' --sudo-password-file ') ? flags : all}`;
-  return named.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : complete(found)));
+  const hosts = connection.statefulset === undefined ? { host: placeholder('hosts') } : connection;
+  const named = text.replace(ON_UNKNOWN_HOSTS, () => formatCommand({ id: 'recover run', args: [], flags: hosts }));
+  return named.replace(COMMANDS, (found) => (IS_COMPLETE.test(found) ? found : complete(found, connection)));
+}
+
+function complete(found: string, connection: ConnectionFlags): string {
+  const id = [...WITHOUT_ARGUMENTS, ...WITH_ARGUMENTS].find((each) => found.startsWith(`${PROGRAM} ${each}`)) ?? '';
+  const args = found === `${PROGRAM} ${id}` ? [] : [found];
+  const all = Object.entries(withGivenFlags({ id, args, flags: connection }, 'text').flags);
+  const flags = Object.fromEntries(all.filter(([name]) => !found.includes(` --${name} `)));
+  return `${found} ${formatArguments({ id: '', args: [], flags })}`;
 }
 
 /** The same for the hint of an error. */

@@ -33,10 +33,12 @@ import { createProgressDisplay, type ProgressDisplay } from './progress.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { Style } from '../render/style.ts';
-import { type Command, type CommandId, PROGRAM } from '../../engine/model/command.ts';
+import { type Command, type CommandId, type ConnectionFlags, PROGRAM } from '../../engine/model/command.ts';
 import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
 import { withoutMisplacedSecrets, withoutSecrets } from './hide-secrets.ts';
+import { noteGivenFlags } from './given-flags.ts';
+import { withClusterNamed } from '../cluster/name-cluster.ts';
 import { closePrompt } from '../sudo/prompt.ts';
 import { chooseSudoPassword, type SudoFlagValues } from '../sudo/source.ts';
 
@@ -139,6 +141,8 @@ export abstract class BaseCommand<T> extends OclifCommand {
     timeout: undefined,
     redact: 'values',
   };
+  /** The flags that name a cluster, if there are any. */
+  private connection: ConnectionFlags = {};
   private display: ProgressDisplay | undefined;
   private runLog: RunLog = () => {};
   private readonly startedAt = new Date();
@@ -221,6 +225,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
     });
     const flags = parsed.flags as unknown as Partial<Globals> & { 'log-file'?: string; 'time-limit'?: number };
     this.globals = { ...this.globals, ...flags };
+    this.connection = noteGivenFlags(this.thisRun.command, parsed, this.config.commands);
     const isStepwise = this.stepwiseFlag !== null && parsed.flags[this.stepwiseFlag] === true;
     this.timeLimit = chooseTimeLimit(isStepwise ? undefined : flags.timeout, flags['time-limit']);
     if (flags.json && flags.format !== undefined && flags.format !== 'json') {
@@ -258,7 +263,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
     const run = this.thisRun;
     closePrompt();
     this.display?.clear();
-    const failure = toFailure(this.errorToReport(error), run.command);
+    const failure = toFailure(withClusterNamed(this.errorToReport(error), this.connection), run.command);
     this.runLog('error', 'failed', { ...failure.body, stack: failure.stack });
     this.end(await presentFailure(failure, run, manner()), undefined, failure.body.message);
   }

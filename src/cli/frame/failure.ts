@@ -10,7 +10,13 @@ import {
   UnreadableError,
 } from '../../engine/errors.ts';
 import { isRecord } from '../../engine/model/is-record.ts';
-import { type Command, type CommandId, formatCommand, helpCommand } from '../../engine/model/command.ts';
+import {
+  type Command,
+  type CommandId,
+  formatCommand,
+  helpCommand,
+  withGivenFlags,
+} from '../../engine/model/command.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import { escapeControl, escapeLine } from './escape.ts';
 import { toJson, toYaml } from './serialize.ts';
@@ -194,7 +200,7 @@ function errorBody(error: InspectorError): ErrorBody {
 
 /** The next commands as screens and JSON print them, without duplicates. */
 export function formatNext(next: readonly Command[] = []): string[] {
-  return [...new Set(next.map(formatCommand))];
+  return [...new Set(next.map((each) => formatCommand('line' in each ? each : withGivenFlags(each, 'next'))))];
 }
 
 const SHOWN_NEXT = 3;

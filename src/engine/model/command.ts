@@ -1,4 +1,5 @@
 import type { CommandTable, GlobalOption, GlobalSwitch, Topic } from './generated/command-table.ts';
+import { type Given, keepGiven, type Place } from './given-flags.ts';
 import { shellQuote } from './shell-quote.ts';
 
 /*
@@ -88,6 +89,19 @@ export function placeholder(name: string): Word {
   return unquoted(`<${name}>`);
 }
 
+/** Null when the tool runs as a library in another program. */
+let given: Given | null = null;
+
+/** From now on, each suggested command keeps those of the operator's flags that apply to it. */
+export function suggestGivenFlags(typed: Given | null): void {
+  given = typed;
+}
+
+/** Suggests a flag that the operator has not given, but will need, wherever a given one would be kept. */
+export function suggestAlso(flag: string, value: Word): void {
+  given &&= { ...given, flags: { [flag]: value, ...given.flags } };
+}
+
 /** The file with the password for sudo, and the profile that names it, if one does. */
 let sudoPasswordFile: { readonly path: string; readonly profile?: string } | null = null;
 
@@ -102,7 +116,7 @@ const WITH_STORED_HOSTS =
 /** `[label=][user@]host:path`, but neither a URL nor `host:port`. */
 const HOST_PATH = /^[^/:\s]+:(?!\/\/|\d+(?:,|$))/;
 
-export function withSudoPasswordFile(value: ToolCommand): ToolCommand {
+function withSudoPasswordFile(value: ToolCommand): ToolCommand {
   const { id, args, flags } = value;
   if (sudoPasswordFile === null || flags['help'] === true) return value;
   if (sudoPasswordFile.profile !== undefined && flags['profile'] === sudoPasswordFile.profile) return value;
@@ -112,10 +126,16 @@ export function withSudoPasswordFile(value: ToolCommand): ToolCommand {
   return mayReachHosts ? { ...value, flags: { ...flags, 'sudo-password-file': sudoPasswordFile.path } } : value;
 }
 
+/** The command with all that the operator has given, and that applies to it. */
+export function withGivenFlags(value: ToolCommand, place: Place): ToolCommand {
+  const flags = given === null ? value.flags : (keepGiven(value, given, place) as ToolCommand['flags']);
+  return withSudoPasswordFile({ ...value, flags });
+}
+
 /** The command as one line for any POSIX shell. */
 export function formatCommand(value: Command): string {
   if ('line' in value) return value.line;
-  return `${PROGRAM} ${formatArguments(withSudoPasswordFile(value))}`;
+  return `${PROGRAM} ${formatArguments(withGivenFlags(value, 'text'))}`;
 }
 
 /** The part of a command after the name of the program. */

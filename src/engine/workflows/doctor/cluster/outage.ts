@@ -1,5 +1,13 @@
 import { type InspectorError, UnreachableError } from '../../../errors.ts';
-import { commandText, placeholder, unquoted, type Word } from '../../../model/command.ts';
+import {
+  command,
+  commandText,
+  formatArguments,
+  placeholder,
+  PROGRAM,
+  unquoted,
+  type Word,
+} from '../../../model/command.ts';
 import { counted } from '../../../model/measure-words.ts';
 import { type DoctorCheck, wrong } from '../../../model/doctor-check.ts';
 import type { Product } from '../../../products/product.ts';
@@ -8,7 +16,7 @@ import { type EndpointRow, hasTold, isRunning } from '../../../cluster/endpoints
 import { type MemberList, toleranceOf } from '../../../live/member-list.ts';
 
 /** The advice of a check contains this until the hosts are known. */
-export const RECOVER_ON_HOSTS = commandText('recover run', [], { host: placeholder('hosts') });
+export const RECOVER_ON_HOSTS = `${PROGRAM} ${formatArguments(command('recover run', [], { host: placeholder('hosts') }))}`;
 /** The way on when members do not come back. */
 export const IF_LOST = `If they are lost, see what a recovery would do: ${RECOVER_ON_HOSTS}`;
 

@@ -1,0 +1,36 @@
+import type { Command, Interfaces } from '@oclif/core';
+import { type ConnectionFlags, suggestGivenFlags } from '../../engine/model/command.ts';
+
+const LISTS = ['endpoint', 'host', 'container'];
+const NAMES_CLUSTER = [...LISTS, 'statefulset', 'lab', 'profile'];
+
+type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw'>;
+
+/**
+ * Lets every suggested command keep what the operator has typed. Defaults are no part of that.
+ * @returns The flags that name a cluster.
+ */
+export function noteGivenFlags(
+  id: string,
+  { argv, raw }: Parsed,
+  commands: readonly Command.Cached[],
+): ConnectionFlags {
+  const flagsOf = (name: string) => commands.find((each) => each.id.replaceAll(':', ' ') === name)?.flags ?? {};
+  const own = flagsOf(id);
+  const typed = new Map<string, string[]>();
+  for (const token of raw)
+    if (token.type === 'flag') typed.set(token.flag, [...(typed.get(token.flag) ?? []), token.input]);
+  const flags = Object.fromEntries(
+    [...typed].map(([name, values]) => {
+      if (own[name]?.type === 'boolean') return [name, true];
+      return [name, LISTS.includes(name) || values.length === 1 ? values.join(',') : values];
+    }),
+  ) as Record<string, string | string[] | true>;
+  const takes = (other: string, name: string): boolean => {
+    const flag = flagsOf(other)[name];
+    if (flag === undefined || flag.type !== (flags[name] === true ? 'boolean' : 'option')) return false;
+    return !Array.isArray(flags[name]) || (flag.type === 'option' && flag.multiple === true);
+  };
+  suggestGivenFlags({ id, args: argv, flags, takes });
+  return Object.fromEntries(NAMES_CLUSTER.flatMap((name) => (name in flags ? [[name, flags[name]]] : [])));
+}
