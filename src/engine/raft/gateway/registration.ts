@@ -5,6 +5,8 @@ import { type Instance, MAX_CHECKS, MAX_ITEMS } from '../machines/registry/regis
 import { splitDetails, withDetails } from './instance-details.ts';
 import { duration } from './route.ts';
 
+export const ownPartition = z.literal(['', 'default'], 'must be default, the only partition').optional();
+
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 const isZero = (value: unknown): boolean => !value || value === '0s';
 const isEmpty = (value: unknown): boolean => (isObject(value) ? Object.values(value).every(isZero) : isZero(value));
@@ -96,6 +98,7 @@ export const registration = fields({
   Weights: detail(fields({ Passing: uint16.min(1), Warning: uint16.default(0) })),
   EnableTagOverride: detail(z.boolean()),
   Namespace: z.string().optional(),
+  Partition: ownPartition.nullable(),
   Check: check.optional(),
   Checks: atMost(MAX_CHECKS, z.array(check)).optional(),
 });

@@ -5,7 +5,7 @@ import type { Check, Instance } from '../machines/registry/registry-program.ts';
 import type { Backend, View, OnBehalf } from './backend.ts';
 import { HttpError } from './http-server.ts';
 import { firstBytes } from './instance-details.ts';
-import { checkUpdate, registration, toRegisterCommand } from './registration.ts';
+import { checkUpdate, ownPartition, registration, toRegisterCommand } from './registration.ts';
 import { DATACENTER, toEntry, toService } from './registry-entries.ts';
 import { nodesView, servicesView, serviceView, stateView } from './registry-views.ts';
 import { duration, queryFlag, reading, type Incoming, route, type Route, type Reply, unsupported } from './route.ts';
@@ -13,11 +13,11 @@ import { duration, queryFlag, reading, type Incoming, route, type Route, type Re
 /** A longer output is cut, because it must not cost a check its renewal. */
 const OUTPUT_BYTES = 1000;
 
-export const inDatacenter = z.object({
-  dc: z.literal(['', DATACENTER], `must be ${DATACENTER}, the only datacenter`).optional(),
-});
-// A write ignores `dc` and `partition`. A read refuses others, because its answer would pass for theirs.
-const inSpace = z.object({
+const datacenter = z.literal(['', DATACENTER], `must be ${DATACENTER}, the only datacenter`).optional();
+
+/** A request that is meant for another place must neither change this one, nor take its answer for that of the other. */
+export const inDatacenter = z.object({ dc: datacenter, datacenter, partition: ownPartition });
+const inSpace = inDatacenter.extend({
   ns: z
     .string()
     .default('')
@@ -27,8 +27,6 @@ const withNote = inSpace.extend({ note: z.string().default('') });
 const registering = inSpace.extend({ 'replace-existing-checks': queryFlag.default(false).catch(false) });
 const read = inSpace
   .extend({
-    ...inDatacenter.shape,
-    partition: z.literal(['', 'default'], 'must be default, the only partition').optional(),
     ...reading.shape,
     consistent: queryFlag.default(false).catch(false),
     max_stale: duration.optional().catch(undefined),

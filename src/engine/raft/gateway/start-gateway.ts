@@ -44,7 +44,7 @@ function clusterRoutes(backend: Backend): Route[] {
     route('GET', '/v1/status/peers', 'Addresses of the voters', { query: inDatacenter }, () =>
       Promise.resolve({ body: status().members.flatMap(({ role, address }) => (role === 'voter' ? [address] : [])) }),
     ),
-    route('GET', '/v1/agent/self', 'The name and datacenter of this member', {}, () =>
+    route('GET', '/v1/agent/self', 'The name and datacenter of this member', { query: inDatacenter }, () =>
       Promise.resolve({
         body: {
           Config: { Datacenter: DATACENTER, NodeName: status().memberId, Server: true },
@@ -52,14 +52,14 @@ function clusterRoutes(backend: Backend): Route[] {
         },
       }),
     ),
-    route('GET', '/v1/raft/stats', 'How far this member is', {}, () =>
+    route('GET', '/v1/raft/stats', 'How far this member is', { query: inDatacenter }, () =>
       Promise.resolve({ body: toRaftStats(status()) }),
     ),
     route(
       'POST',
       '/v1/raft/join',
       'Add a member; it is to be started with `join: true`',
-      { body: joining },
+      { query: inDatacenter, body: joining },
       async ({ body, authorize }) => {
         authorize('changeMembership', new Uint8Array(0));
         const { ID: id, Addr: address } = body;

@@ -138,7 +138,7 @@ describe('gateway', () => {
     const many = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, at) => [`k${at}`, 'v']));
     const Check = { TTL: '1h', Status: 'passing' };
     const bodies = [
-      { Token: 'secret', Kind: 'typical', Owner: { team: 'shop' }, Partition: 'other' },
+      { Token: 'secret', Kind: 'typical', Owner: { team: 'shop' }, Partition: 'default' },
       { Kind: 'connect-proxy', Proxy: { DestinationServiceName: 'web' }, Connect: { SidecarService: { Port: 1 } } },
       { Check: { ...Check, ID: 'own', ServiceID: 'web-1', OutputMaxSize: 4096, Timeout: 'soon' } },
       { Checks: [{ ...Check, HTTP: 'http://127.0.0.1:1/', Interval: '10s' }] },
@@ -161,7 +161,7 @@ describe('gateway', () => {
 
   it('ignores the parameters and the fields of a report that it does not know', async () => {
     const { ask } = await startPlainGateway(members, { machine: 'registry' });
-    const others = '?dc=dc2&partition=a&own=1&own=2';
+    const others = '?dc=dc1&partition=default&own=1&own=2';
     const status = async () => (await ask('GET health/checks/web')).body[0]?.Status;
     await ask(REGISTER + others, { Name: 'web', Check: { TTL: '1h' } });
     assert.equal(await status(), 'critical');
@@ -172,6 +172,27 @@ describe('gateway', () => {
       assert.equal((await ask(`GET health/service/web?${query}`)).body[0].Checks[0].Status, 'passing', query);
     await ask(`PUT agent/service/deregister/web${others}`);
     assert.equal(await status(), undefined);
+  });
+
+  it('refuses every request that is meant for another datacenter or partition', async () => {
+    const { ask } = await startPlainGateway(members, { machine: 'registry' });
+    await ask(REGISTER, { Name: 'web', Check: { TTL: '1h' } });
+    const before = (await ask('GET health/state/any')).body;
+    const requests: [string, object?][] = [
+      [REGISTER, { Name: 'other', Check: { TTL: '1h' } }],
+      ['PUT agent/service/deregister/web'],
+      ...['pass', 'warn', 'fail'].map((word): [string] => [`PUT agent/check/${word}/service:web`]),
+      ['PUT agent/check/update/service:web', { Status: 'passing' }],
+      ['POST raft/join', { ID: 'n9', Addr: '127.0.0.1:1' }],
+      ...['agent/self', 'agent/service/web', 'status/leader', 'raft/stats'].map((path): [string] => [`GET ${path}`]),
+    ];
+    for (const [request, body] of requests) {
+      for (const query of ['dc=dc2', 'datacenter=dc2', 'partition=a'])
+        assert.equal((await ask(`${request}?${query}`, body)).status, 400, `${request}?${query}`);
+      assert.equal((await ask(request, body, { 'x-consul-partition': 'a' })).status, 400, request);
+    }
+    assert.equal((await ask(REGISTER, { Name: 'other', Partition: 'a' })).status, 400);
+    assert.deepEqual((await ask('GET health/state/any')).body, before);
   });
 
   it('refuses what would mislead a reader', async () => {
