@@ -86,6 +86,7 @@ export const product: Product = {
     foundsWithoutRevision: false,
     loadHousekeepingTest: null,
     forcingCutsLog: false,
+    valueCheck: null,
     dataDirSetting: '--data',
     localApi: null,
     exampleEndpoint: 'http://<host:port>',

@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { formatCommand } from '../../engine/model/command.ts';
-import { counted, showDuration, showList } from '../../engine/model/measure-words.ts';
+import { asSentence, counted, showDuration, showList } from '../../engine/model/measure-words.ts';
 import type { HostAction, RunReport } from '../../engine/model/run-report.ts';
 import { undoRunCommand } from '../../engine/workflows/recover/run/run-case.ts';
 import type { RunUndoReport, UndoneHost } from '../../engine/workflows/recover/run/undo.ts';
@@ -22,12 +22,13 @@ const EDITS_STAY = 'The run makes the edits that prove necessary, and they stay.
 
 const NO_CLUSTER_ID = 'The data has no cluster id. The word after --confirm stands for it, and chooses no host.';
 
+const SHOWN_KEYS = 20;
 const LABEL_WIDTH = 8;
 const labelled = (style: Style, ...row: Paragraph): string[] => paragraphs(style, [row], LABEL_WIDTH);
 
-/** @param decision With a conflict, what the operator can do about it. */
+/** @param decision With a conflict or an unproven source, what the operator can do about it. */
 export function runLines(report: RunReport, style: Style, decision?: string): Lines {
-  return report.events.length === 0 ? previewLines(report, style, decision) : resultLines(report, style);
+  return report.events.length === 0 ? previewLines(report, style, decision) : resultLines(report, style, decision);
 }
 
 function* previewLines(report: RunReport, style: Style, decision: string | undefined): Lines {
@@ -48,6 +49,7 @@ function* previewLines(report: RunReport, style: Style, decision: string | undef
     ...labelled(style, 'Source', source),
     ...(isIdle && situation !== 'conflict' ? [] : lossLines(report, style)),
     ...salvageLines(report, style),
+    ...labelled(style, 'Values', report.owedCheck ?? null, style.bad),
     ...labelled(style, 'Edits', edits.length === 0 ? null : [...edits, EDITS_STAY]),
     ...noteLines(report.risks, style),
     ...(isIdle ? missingPodLines(report, style) : []),
@@ -69,6 +71,8 @@ function* previewHead(report: RunReport, isIdle: boolean, style: Style): Lines {
   if (report.changed === false && report.state === 'done')
     return yield* head(style, 'ALREADY HEALTHY', `${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
   const isSettled = situation === 'conflict' || (situation === 'healthy' && report.unevenBlocks === undefined);
+  if (report.owedCheck !== undefined && situation === 'healthy')
+    return yield* head(style, 'PARTLY DONE', `${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
   const verdict = isSettled ? situation : isIdle ? 'degraded' : 'preview';
   const subject = verdict === 'preview' ? `${situation} ` : '';
   yield* head(style, capitals(verdict), `${subject}${product} cluster${clusterId === null ? '' : ` ${clusterId}`}`);
@@ -151,7 +155,24 @@ function salvageLines({ salvage }: RunReport, style: Style): string[] {
   return salvageParagraphs(salvage, style, 'values').flatMap((row) => labelled(style, ...row));
 }
 
-function* resultLines(report: RunReport, style: Style): Lines {
+function sourceCheckLines({ sourceCheck }: RunReport, style: Style, decision: string | undefined): string[] {
+  if (sourceCheck === undefined) return [];
+  const { host, verdict, reason, keys } = sourceCheck;
+  const more = keys.length > SHOWN_KEYS ? [`and more, which --json lists`] : [];
+  const isUnknown = verdict === 'unknown';
+  const problem = isUnknown
+    ? `The values of ${host} were not compared with its log: ${reason}.`
+    : asSentence(reason, []);
+  const [advice = null, ...commands] = decision?.split('\n') ?? [];
+  return [
+    ...labelled(style, isUnknown ? 'Unknown' : 'Damage', problem, style.bad),
+    ...labelled(unwrapped(style), 'Keys', [...keys.slice(0, SHOWN_KEYS), ...more]),
+    ...labelled(style, 'Decide', advice, style.bad),
+    ...labelled(unwrapped(style), '', commands),
+  ];
+}
+
+function* resultLines(report: RunReport, style: Style, decision: string | undefined): Lines {
   const { state, voters, startedAt, servingAt, fullStrengthAt, source, caseDir } = report;
   const after = (time: string): string =>
     showDuration(Math.round((Date.parse(time) - Date.parse(startedAt)) / 100) * 100);
@@ -162,7 +183,10 @@ function* resultLines(report: RunReport, style: Style): Lines {
   const strength = `${voters.healthy} of ${counted(voters.wanted, 'voter')} healthy`;
   const done = report.changed === false ? 'ALREADY DONE' : 'DONE';
   yield* head(style, state === 'done' ? done : 'PARTLY DONE', strength, times.join(', '));
-  const isShort = state !== 'done' && report.hosts.every(({ action }) => action !== 'missing');
+  const isShort =
+    state !== 'done' &&
+    (report.sourceCheck === undefined || voters.healthy < voters.wanted) &&
+    report.hosts.every(({ action }) => action !== 'missing');
   const shortage = 'Name a host for each missing voter with --host, or give a smaller number with --target-members.';
   yield* labelled(style, 'Source', source);
   yield* lossLines(report, style);
@@ -170,6 +194,7 @@ function* resultLines(report: RunReport, style: Style): Lines {
   yield* noteLines([...report.risks, ...(isShort ? [shortage] : [])], style);
   yield* missingPodLines(report, style);
   yield* storedValueLines(report, style);
+  yield* sourceCheckLines(report, style, decision);
   yield* labelled(style, 'Report', path.join(caseDir, 'report.html'));
   if (report.situation === 'recover' || report.situation === 'restore')
     yield* labelled(unwrapped(style), 'To undo', formatCommand(undoRunCommand(caseDir)));

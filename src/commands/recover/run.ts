@@ -20,6 +20,7 @@ import { askForAttestation, askForHosts, askForService, offerProfile } from '../
 import { BUMP_SUMMARY, SALVAGE_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
 import { refuseStaleConfirmation, pointFlags, waysPastServing, withTarget } from '../../cli/recover/rewind.ts';
+import { answerUnproven } from '../../cli/recover/source-check.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { OtherTargetError } from '../../engine/workflows/recover/run/rewind.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
@@ -49,7 +50,8 @@ member, or restores a backup. Without --execute, it only shows what it would do.
 asks for them, and makes the repair once you have confirmed it.
 
 If the last copy is damaged, the run repairs it where that is exact. --salvage also allows a result that may lack
-records, and the preview then lists them.
+records, and the preview then lists them. Before it reports success, the run compares the source's values with all of its
+log.
 
 A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
 An etcd log is applied by the etcd of this machine, or else by that of a host. The logs of hosts that --replace names are
@@ -68,7 +70,7 @@ After an interruption, or when a missing host is back, run the same command agai
 so from any directory, because the journal is also kept on the hosts. recover undo puts the old cluster back.
 
 Exits 0 when the cluster has all its voters and they are healthy, 8 while voters are missing, 4 if the hosts disagree,
-and 9 if there is no data to recover from.`;
+3 if the cluster serves damaged values, and 9 if there is no data to recover from.`;
   static override examples = [
     '--host etcd-1,etcd-2,etcd-3',
     '--statefulset vault/vault',
@@ -102,6 +104,7 @@ and 9 if there is no data to recover from.`;
     'no-data-on-hosts': choices.toggle('Also keep a full copy of the old data, with its secrets, in the case', {
       exclusive: ['data-on-hosts'],
     }),
+    'repair-values': choices.toggle('etcd: put back the true values of the keys that the run has found damaged'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,
     ...pointFlags,
@@ -206,6 +209,7 @@ and 9 if there is no data to recover from.`;
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
       dataOnHosts: flags['no-data-on-hosts'] !== true || flags.execute !== true,
+      repairsValues: flags['repair-values'],
       isPreview: flags.execute !== true,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
@@ -262,6 +266,8 @@ and 9 if there is no data to recover from.`;
       throw interrupted(error, soFar && this.redacted(soFar), again);
     });
     const report = this.redacted(executed);
+    if (report.sourceCheck !== undefined)
+      return answerUnproven(report, report.sourceCheck, { shown, again }, this.globals.override);
     const isDone = report.state === 'done';
     return {
       data: report,
@@ -279,8 +285,13 @@ and 9 if there is no data to recover from.`;
   }
 
   private redacted(report: RunReport): RunReport {
-    const { salvage } = report;
-    return salvage && this.globals.redact === 'all' ? { ...report, salvage: withKeysShown(salvage, hashKey) } : report;
+    const { salvage, sourceCheck } = report;
+    if (this.globals.redact !== 'all') return report;
+    return {
+      ...report,
+      ...(salvage && { salvage: withKeysShown(salvage, hashKey) }),
+      ...(sourceCheck && { sourceCheck: { ...sourceCheck, keys: sourceCheck.keys.map((key) => hashKey(key)) } }),
+    };
   }
 
   /** Shows the preview with all its obstacles, and returns the one that decides the exit code. */

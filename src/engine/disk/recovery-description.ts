@@ -4,6 +4,7 @@ import type { RecoveryPlan } from '../model/plan.ts';
 import type { SnapshotFileReport } from '../model/snapshot-file.ts';
 import type { RecoveryTarget, SalvageTarget } from './recovery-target.ts';
 import type { Recipe, RestoreRequest } from './restore-recipe.ts';
+import type { ValueCheck } from './value-check.ts';
 
 /** Everything that `recover` and `snapshot restore` need to know about a store. */
 export interface StoreRecovery {
@@ -142,6 +143,8 @@ export interface ProductRecovery {
   readonly loadHousekeepingTest: (() => Promise<(command: Uint8Array) => boolean>) | null;
   /** Whether the product's own way to force a cluster of one can cut entries from the log that its database has applied. */
   readonly forcingCutsLog: boolean;
+  /** Null if every file is fetched whole, and has checksums. */
+  readonly valueCheck: ValueCheck | null;
   /** The client addresses of the members by id, as far as a data directory records them. */
   readClientAddresses(dataDir: string): Promise<ReadonlyMap<string, readonly string[]>>;
 }

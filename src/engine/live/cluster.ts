@@ -156,6 +156,8 @@ export interface ConditionalChange {
   readonly value: Uint8Array | null;
   /** The number that is stored beside the value, in decimal, if the product has one. */
   readonly flags?: string | undefined;
+  /** Whether a key of etcd that exists keeps its lease. */
+  readonly keepsLease?: boolean;
 }
 
 /** What a product stores with a key besides its value. */

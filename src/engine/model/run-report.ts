@@ -3,6 +3,7 @@ import type { CheckLine } from './check-line.ts';
 import type { InstallerProcedure } from './cluster-installer.ts';
 import type { DraftedEdit } from './forecast.ts';
 import type { Salvage } from './salvage.ts';
+import type { SourceCheck } from './source-check.ts';
 import type { StateAsOf } from './state-as-of.ts';
 
 /** What `recover run` does, from the least to the most invasive. With `conflict`, a person has to decide. */
@@ -39,7 +40,9 @@ export type RunStep =
   | 'set-aside'
   | 'remove'
   | 'join'
-  | 'check';
+  | 'check'
+  | 'compare'
+  | 'take-back';
 
 /** One step on one host. A step that was repeated after an interruption appears once for each attempt. */
 export interface RunEvent {
@@ -126,7 +129,7 @@ export interface RestoredBackup extends StoredBackup {
 
 /** The answer of `recover run`. After a change, the case keeps it in `run.json`. All times are ISO 8601. */
 export interface RunReport {
-  /** `partial` means that the cluster does not have all its voters yet. */
+  /** `partial` means that the cluster does not have all its voters yet, or that `sourceCheck` is set. */
   readonly state: 'preview' | 'done' | 'partial' | 'undone';
   /** Whether this command has changed anything. It is set with `--execute`. */
   readonly changed?: boolean;
@@ -149,6 +152,10 @@ export interface RunReport {
   readonly loss: { readonly verdict: 'none' | 'possible' | 'certain'; readonly lines: readonly string[] };
   /** Set if the data of the source is damaged, with what is saved of it. */
   readonly salvage?: Salvage;
+  /** Set if the cluster serves values that differ from the source's log, or that could not be compared with it. */
+  readonly sourceCheck?: SourceCheck;
+  /** In a preview, a sentence that says why an unfinished run still has to compare the source's values. */
+  readonly owedCheck?: string | undefined;
   /** Set if the run removes the cut and the record of an unfinished restore drill. */
   readonly clearsDrill?: true;
   /** Set if `--salvage` would allow a result that may lack records. */

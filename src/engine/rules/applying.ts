@@ -15,6 +15,13 @@ export const APPLYING = {
         'verify`.',
       isDrift: true,
     },
+    'source-unproven': {
+      cause:
+        "The recovered cluster serves values that differ from the source's log (exit 3), or the two could not be " +
+        'compared (exit 11). The run stays unfinished.',
+      remedy: 'Run the printed command, which repairs the values or repeats the comparison.',
+      overrideNote: 'only after the comparison has failed',
+    },
     'other-plan': {
       cause:
         'Another plan is unfinished, was applied but never started, or is newer than the plan to undo. Or this ' +

@@ -18,7 +18,11 @@ export class AbsentBytesError extends Error {}
 
 /** Sorted ranges that neither overlap nor touch. */
 export class RangeSet {
-  constructor(public ranges: readonly ByteRange[] = []) {}
+  ranges: ByteRange[];
+
+  constructor(ranges: readonly ByteRange[] = []) {
+    this.ranges = [...ranges];
+  }
 
   get bytes(): number {
     return this.ranges.reduce((sum, [from, to]) => sum + to - from, 0);
@@ -26,24 +30,38 @@ export class RangeSet {
 
   add(from: number, to: number): void {
     if (from >= to) return;
-    const joined = this.ranges.filter(([start, end]) => start <= to && end >= from);
-    const range = [Math.min(from, joined[0]?.[0] ?? from), Math.max(to, joined.at(-1)?.[1] ?? to)] as const;
-    this.ranges = [
-      ...this.ranges.filter(([, end]) => end < from),
-      range,
-      ...this.ranges.filter(([start]) => start > to),
-    ];
+    const { ranges } = this;
+    const first = this.firstReaching(from);
+    let last = first;
+    while ((ranges[last]?.[0] ?? NaN) <= to) last += 1;
+    const joined = ranges.slice(first, last);
+    ranges.splice(first, joined.length, [
+      Math.min(from, joined[0]?.[0] ?? from),
+      Math.max(to, joined.at(-1)?.[1] ?? to),
+    ]);
   }
 
-  /** The parts of a range that are not in the set. */
-  missing(from: number, to: number): ByteRange[] {
+  /** The parts of a range that are not in the set, or the first `limit` of them. */
+  missing(from: number, to: number, limit = Infinity): ByteRange[] {
     const gaps: ByteRange[] = [];
     let at = from;
-    for (const [start, end] of this.ranges) {
-      if (start > at && at < to) gaps.push([at, Math.min(start, to)]);
+    for (let next = this.firstReaching(from); at < to && gaps.length < limit; next++) {
+      const [start, end] = this.ranges[next] ?? [to, to];
+      if (start > at) gaps.push([at, Math.min(start, to)]);
       at = Math.max(at, end);
     }
-    return at < to ? [...gaps, [at, to]] : gaps;
+    return gaps;
+  }
+
+  /** The position of the first range that ends at `offset` or later. */
+  private firstReaching(offset: number): number {
+    let [low, high] = [0, this.ranges.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.ranges[middle] as ByteRange)[1] < offset) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }
 
@@ -71,7 +89,7 @@ export class PartialFile {
   ) {}
 
   get isComplete(): boolean {
-    return this.absent(0, Infinity).length === 0;
+    return this.absent(0, Infinity, 1).length === 0;
   }
 
   /** The offset from which everything up to the end of the file is present. */
@@ -79,13 +97,13 @@ export class PartialFile {
     return this.absent(0, Infinity).at(-1)?.[1] ?? 0;
   }
 
-  absent(from: number, to: number): ByteRange[] {
-    return this.held.missing(from, Math.min(to, this.origin.contentEnd));
+  absent(from: number, to: number, limit?: number): ByteRange[] {
+    return this.held.missing(from, Math.min(to, this.origin.contentEnd), limit);
   }
 
   /** The number of bytes that can be read from `offset` on. */
   presentFrom(offset: number): number {
-    return (this.absent(offset, Infinity)[0]?.[0] ?? Infinity) - offset;
+    return (this.absent(offset, Infinity, 1)[0]?.[0] ?? Infinity) - offset;
   }
 
   /** Asks for a range without failing. By default, that is the whole file. */
@@ -185,15 +203,16 @@ export function partialOf(file: string | Pick<fs.Stats, 'dev' | 'ino'>): Partial
   return (stats && registered.get(inodeKey(stats))?.partial) ?? null;
 }
 
-/** Makes another partial file with the same content. */
-export function copyPartial(from: string, partial: PartialFile, to: string): void {
-  const copy = new PartialFile(partial.origin, new RangeSet(partial.held.ranges));
-  copy.written.ranges = partial.written.ranges;
+/** Makes another partial file with the same content. With its own `origin`, it has its own wishes. */
+export function copyPartial(from: string, partial: PartialFile, to: string, origin = partial.origin): PartialFile {
+  const copy = new PartialFile(origin, new RangeSet(partial.held.ranges));
+  copy.written.ranges = [...partial.written.ranges];
   const fd = fs.openSync(to, 'wx', 0o600);
   try {
     registerPartial(to, copy);
     fs.ftruncateSync(fd, fs.statSync(from).size);
     for (const range of partial.held.ranges) writeAll(fd, readRange(from, range), range[0]);
+    return copy;
   } finally {
     fs.closeSync(fd);
   }

@@ -1,5 +1,14 @@
 import { u64 } from './bytes.ts';
-import { LeafCells, branchElement, copyPage, inlinePage, leafElement, type Page, type PageReader } from './page.ts';
+import {
+  type BranchElement,
+  LeafCells,
+  branchElement,
+  copyPage,
+  inlinePage,
+  leafElement,
+  type Page,
+  type PageReader,
+} from './page.ts';
 import { CorruptDataError } from '../../errors.ts';
 import { type BoltWalk, cells, type CellVisit, elements, leaves, MAX_DEPTH, type TreeRoot } from './walk.ts';
 
@@ -121,6 +130,33 @@ export class BoltBucket {
   *edgeCells(): IterableIterator<CellVisit> {
     yield* cells(this.pages, copyPage(this.descend(() => 0)));
     yield* cells(this.pages, copyPage(this.descend((branch) => branch.count - 1)));
+  }
+
+  /**
+   * Lists the leaves that may hold keys from `from` on, each with a lower bound of its keys, and reads only the last one.
+   * Of a partial file, it asks for all branch pages of a level at once.
+   * @throws {CorruptDataError}
+   */
+  listLeaves(from: Uint8Array): { lower: Buffer; read: () => void }[] {
+    const { pages, root } = this;
+    if (typeof root !== 'number') return [];
+    let depth = 0;
+    this.descend((branch) => ((depth += 1), branch.count - 1));
+    let level: BranchElement[] = [{ key: Buffer.alloc(0), child: root }];
+    for (; depth > 0; depth--) {
+      for (const { child } of level) pages.source.partial?.want(child * pages.pageSize, (child + 1) * pages.pageSize);
+      const below: BranchElement[] = [];
+      for (const { child } of level) {
+        const page = pages.tree(child);
+        if (page.kind !== 'branch' || below.length > pages.highWater)
+          throw pages.corrupt(child, `page ${child} does not belong on its level of the tree`);
+        for (let at = 0; at < page.count; at++) below.push(branchElement(page, at));
+      }
+      level = below.slice(
+        Math.max(0, lowerBound(below.length, (at) => Buffer.compare((below[at] as BranchElement).key, from) > 0) - 1),
+      );
+    }
+    return level.map(({ key, child }) => ({ lower: key, read: () => void pages.tree(child) }));
   }
 
   /** Goes from the root to a leaf. `choose` returns the index of the element to follow in a branch page. */

@@ -36,6 +36,7 @@ export const productRecovery: ProductRecovery = {
   foundsWithoutRevision: false,
   loadHousekeepingTest: null,
   forcingCutsLog: false,
+  valueCheck: null,
   dataDirSetting: 'dataDir:',
   localApi: null,
   exampleEndpoint: '<host:port>',

@@ -58,6 +58,12 @@ export const productRecovery: ProductRecovery = {
   foundsWithoutRevision: false,
   loadHousekeepingTest: async () => (await import('./recover/outcome.ts')).isHousekeeping,
   forcingCutsLog: true,
+  valueCheck: {
+    limits:
+      "Nothing can check the values that are older than the log, or a key's version and lease: etcd stores no checksums for them.",
+    isDoneByStart: false,
+    load: async () => (await import('./recover/compare-values.ts')).compareValues,
+  },
   dataDirSetting: '--data-dir',
   localApi: null,
   exampleEndpoint: 'https://<host>:2379',

@@ -103,6 +103,21 @@ const HOUSEKEEPING: Record<HashicorpKind, ProductRecovery['loadHousekeepingTest'
   nomad: null,
 };
 
+const VAULT_VALUES: ProductRecovery['valueCheck'] = {
+  limits:
+    'Only Vault can check the values that are older than the log. It fails to decrypt a damaged one when that is read.',
+  isDoneByStart: false,
+  load: async () => (await import('./recover/compare-values.ts')).compareVaultValues,
+};
+
+/** Raft verifies the checksum of a snapshot before it loads or sends it (hashicorp/raft file_snapshot.go `Open`). */
+const SNAPSHOT_CHECKSUMS: ProductRecovery['valueCheck'] = {
+  limits:
+    'The server verifies the checksum of its snapshot when it starts. Nothing can check a value in raft.db, which has no checksums.',
+  isDoneByStart: true,
+  load: async () => (await import('./recover/compare-values.ts')).verifySnapshots,
+};
+
 export function productRecovery(product: HashicorpKind): ProductRecovery {
   const address = client[product].localEndpoint;
   return {
@@ -117,6 +132,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
     foundsWithoutRevision: product === 'consul',
     loadHousekeepingTest: HOUSEKEEPING[product],
     forcingCutsLog: false,
+    valueCheck: product === 'vault' ? VAULT_VALUES : SNAPSHOT_CHECKSUMS,
     dataDirSetting: product === 'vault' ? null : '-data-dir',
     localApi: address,
     exampleEndpoint: address ?? '<host:port>',

@@ -1,5 +1,7 @@
 import fs from 'node:fs';
 import {
+  type ByteRange,
+  copyPartial,
   PARTIAL_BLOCK_BYTES,
   PartialFile,
   RangeSet,
@@ -27,6 +29,10 @@ const LIMITS: PartialLimits = { smallBytes: 512 * 1024, stepBytes: 128 * 1024 };
 const PROBE_BYTES = 16 * PARTIAL_BLOCK_BYTES;
 /** Fetched ranges are held in memory in pieces of this size. */
 const PIECE_BYTES = 1 << 20;
+/** Ranges that are this close are fetched as one, because each costs the host three processes. */
+const BRIDGED_BYTES = 32 * 1024;
+/** For a check, which asks for single pages all over a database. */
+export const PAGE_LIMITS: PartialLimits = { ...LIMITS, stepBytes: 32 * 1024 };
 /** A reader that still asks for more after this many rounds gets everything. */
 const MAX_ROUNDS = 40;
 
@@ -122,6 +128,49 @@ export class PartialCopy {
     }
   }
 
+  /** Makes a second copy that begins with what this one holds. What is fetched into it does not slow this one's updates. */
+  async fork(directory: string): Promise<PartialCopy> {
+    const fork = new PartialCopy(directory, PAGE_LIMITS);
+    const { current } = this;
+    if (current === null) return fork;
+    const copy = (fork.current = new RangeCopy(current.listing, directory));
+    copy.matchNames();
+    for (const [name, file] of this.files) {
+      const [from, to] = [current.localPath(file.entry), copy.localPath(file.entry)];
+      if (file.state !== 'on-demand') {
+        // A file that has a second name is replaced before it changes.
+        await fs.promises.link(from, to).catch(() => fs.promises.copyFile(from, to));
+        fork.files.set(name, { ...file });
+        continue;
+      }
+      const origin = { ...file.partial.origin, ...PAGE_LIMITS, wanted: new RangeSet(), searches: new Map() };
+      const partial = copyPartial(from, file.partial, to, origin);
+      if (partial.isComplete) releasePartials(partial);
+      fork.files.set(name, { ...file, partial });
+    }
+    return fork;
+  }
+
+  /** Fetches about so much of the ranges that readers have asked for, in one call. The rest stays wanted. */
+  async fetchPiece(maxBytes: number): Promise<{ linkBytes: number; contentBytes: number }> {
+    const ranges: (FileRange & { partial: PartialFile })[] = [];
+    let contentBytes = 0;
+    for (const { entry, partial } of this.onDemand) {
+      const { wanted } = partial.origin;
+      const left: ByteRange[] = [];
+      for (const [from, to] of bridged(wanted.ranges).flatMap((range) => partial.absent(...range))) {
+        const blocks = Math.ceil(Math.max(0, maxBytes - contentBytes) / PARTIAL_BLOCK_BYTES);
+        const bytes = Math.min(to - from, blocks * PARTIAL_BLOCK_BYTES);
+        for (const piece of splitRange({ file: entry, offset: from, bytes }, PIECE_BYTES))
+          ranges.push({ ...piece, partial });
+        contentBytes += bytes;
+        if (from + bytes < to) left.push([from + bytes, to]);
+      }
+      wanted.ranges = left;
+    }
+    return { linkBytes: this.current === null ? 0 : await fetchRanges(this.current, ranges), contentBytes };
+  }
+
   /** Makes the next update or read fetch all of the data, and every later one too. Returns whether anything is absent. */
   wantEverything(): boolean {
     this.isWhole = true;
@@ -163,11 +212,7 @@ export class PartialCopy {
     const ranges = this.onDemand.flatMap(({ entry, partial }) =>
       takeWanted(entry, partial).map((range) => ({ ...range, partial })),
     );
-    await copy.fetchRanges(ranges, PARTIAL_BLOCK_BYTES, ({ file, offset, bytes, partial }) => {
-      copy.setModified(file);
-      partial.held.add(offset, offset + bytes);
-      if (partial.isComplete) releasePartials(partial);
-    });
+    await fetchRanges(copy, ranges);
     const { due } = this;
     if (due.length === 0) return;
     const entries = due.map(({ entry }) => entry);
@@ -206,6 +251,23 @@ export class PartialCopy {
       if (answer === undefined) partial.want();
     }
   }
+}
+
+function fetchRanges(copy: RangeCopy, ranges: readonly (FileRange & { partial: PartialFile })[]): Promise<number> {
+  return copy.fetchRanges(ranges, PARTIAL_BLOCK_BYTES, ({ file, offset, bytes, partial }) => {
+    copy.setModified(file);
+    partial.held.add(offset, offset + bytes);
+    if (partial.isComplete) releasePartials(partial);
+  });
+}
+
+function bridged(ranges: readonly ByteRange[]): ByteRange[] {
+  const joined = new RangeSet();
+  for (const [at, [from, to]] of ranges.entries()) {
+    const [next = Infinity] = ranges[at + 1] ?? [];
+    joined.add(from, next - to <= BRIDGED_BYTES ? next : to);
+  }
+  return joined.ranges;
 }
 
 function openSearches({ origin }: PartialFile): string[] {

@@ -54,13 +54,13 @@ export class RangeCopy {
     this.setModified(file);
   }
 
-  /** Fetches ranges in one call, into files that exist here. Their offsets are multiples of `blockBytes`. */
-  async fetchRanges<Range extends FileRange>(
+  /** Like `readRanges`, into files that exist here. The offsets are multiples of `blockBytes`. */
+  fetchRanges<Range extends FileRange>(
     ranges: readonly Range[],
     blockBytes: number,
     onWritten: (range: Range, content: Buffer) => void,
-  ): Promise<void> {
-    await readRanges(this.listing, blockBytes, ranges, (range, content) => {
+  ): Promise<number> {
+    return readRanges(this.listing, blockBytes, ranges, (range, content) => {
       this.write(range, content);
       onWritten(range, content);
     });

@@ -38,7 +38,7 @@ export function pack({ isCompressed }: Listing, input: AsyncIterable<Buffer>): A
 
 /**
  * Fetches ranges in one call, and holds one of them in memory at a time. If the container of a server ends during the
- * call, the call is repeated, and each range is still taken once.
+ * call, the call is repeated, and each range is still taken once. Returns the bytes that have crossed the link.
  * @throws {UnreadableError} If the host cannot read a file that exists.
  */
 export async function readRanges<Range extends FileRange>(
@@ -46,7 +46,7 @@ export async function readRanges<Range extends FileRange>(
   blockBytes: number,
   ranges: readonly Range[],
   take: (range: Range, content: Buffer) => void,
-): Promise<void> {
+): Promise<number> {
   let taken = 0;
   for (let call = 1; ; call += 1)
     try {
@@ -66,8 +66,8 @@ async function readInOneCall<Range extends FileRange>(
   blockBytes: number,
   ranges: readonly Range[],
   take: (range: Range, content: Buffer) => void,
-): Promise<void> {
-  if (ranges.length === 0) return;
+): Promise<number> {
+  if (ranges.length === 0) return 0;
   const { data, isCompressed } = listing;
   const buffer = Buffer.allocUnsafe(ranges.reduce((most, { bytes }) => Math.max(most, bytes), 0));
   let next = 0;
@@ -112,6 +112,7 @@ async function readInOneCall<Range extends FileRange>(
   // A running server may have removed the file.
   if (unread !== undefined && listing.user === null)
     throw new UnreadableError(`${data.host.target}:${unread}`, 'cannot be read', 'The disk may be failing');
+  return unpacker?.bytesWritten ?? ranges.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 /** Joins neighbouring ranges, because each line costs the host three processes. */

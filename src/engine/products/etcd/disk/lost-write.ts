@@ -45,6 +45,7 @@ export class LostWriteSearch {
   private readonly rows: BoltBucket | null;
   private readonly last: LastPut | null;
   private readonly authRevision: number;
+  private readonly isWhole: boolean;
   private suspects: Suspect[] = [];
 
   /** @throws {CorruptDataError} */
@@ -53,6 +54,7 @@ export class LostWriteSearch {
     private readonly db: DbState,
   ) {
     this.rows = bolt.bucket('key');
+    this.isWhole = bolt.source.partial?.isComplete ?? true;
     const last = this.rows === null || db.alarms.length > 0 ? null : readLastPut(this.rows, db.revision ?? 0);
     // A compaction may have removed later puts, if it reaches beyond this one. A bump counts as such a compaction.
     this.last = last !== null && last.revision >= db.compactRevision ? last : null;
@@ -82,12 +84,12 @@ export class LostWriteSearch {
       this.suspects.push(...toSuspects(request, record.index));
   }
 
-  /** Reads all rows, but only if the log ends with requests that depend on them. @throws {CorruptDataError} */
+  /** Reads all rows if they are here, and the log ends with requests that depend on them. @throws {CorruptDataError} */
   finish(): LostWrite | null {
     const { rows, last, suspects } = this;
     if (rows === null || last === null || suspects.length === 0) return null;
     const proof = suspects.find(({ expected, deleted }) => expected.length === 0 && deleted === null);
-    const { index } = proof ?? findEffective(suspects, rows, last.revision) ?? {};
+    const { index } = proof ?? (this.isWhole ? findEffective(suspects, rows, last.revision) : null) ?? {};
     return index === undefined ? null : { index, revision: last.revision, byteOffset: last.byteOffset };
   }
 
@@ -97,7 +99,7 @@ export class LostWriteSearch {
   }
 }
 
-function mayEndRejections(entry: LogEntry): boolean {
+export function mayEndRejections(entry: LogEntry): boolean {
   const { op, undecodable } = decodeEtcdEntry(entry);
   return undecodable === true || op === 'alarm' || op === 'auth-disable';
 }

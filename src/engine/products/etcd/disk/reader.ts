@@ -2,7 +2,7 @@ import { UnreadableError } from '../../../errors.ts';
 import type { MemberReading, ReadOptions, StoreReader } from '../../../model/reading.ts';
 import { pendingBackend, readBackend } from './backend.ts';
 import { findDataDir } from './data-dir.ts';
-import { COMPARED_ENTRIES, type Differences, findDifferences, NO_DIFFERENCES } from './db-against-log.ts';
+import { type Differences, findDifferences, NO_DIFFERENCES } from './db-against-log.ts';
 import { readAcross, readLog, readRecords } from './log-reading.ts';
 import { assemble, holdsEverything, provenCommitIndex } from './report.ts';
 import { mayBeAheadOfLog, type MemberParts } from './member-parts.ts';
@@ -85,9 +85,9 @@ function compareWithLog(parts: MemberParts): Differences {
   const applied = db?.consistentIndex ?? 0;
   if (db?.faults == null || db.revision === null || directory.db?.name !== backend.name) return NO_DIFFERENCES;
   if (applied > log.survey.run.last) return NO_DIFFERENCES;
-  const from = Math.max(log.survey.report(1).firstIndex, applied - COMPARED_ENTRIES + 1, log.survey.forcedCutEnd + 1);
+  const from = Math.max(log.survey.report(1).firstIndex, log.survey.forcedCutEnd + 1);
   if (from > applied) return NO_DIFFERENCES;
-  const records = readRecords(directory.segments, log.survey, log.ends, { from });
+  const records = { [Symbol.iterator]: () => readRecords(directory.segments, log.survey, log.ends, { from }) };
   return findDifferences(directory.db, db, records, from === 1 && holdsEverything(parts));
 }
 

@@ -96,10 +96,10 @@ export class EtcdKv implements KvAccess {
         modRevision: revision,
         value: NONE,
       })),
-      success: changes.map(({ key, value }) =>
+      success: changes.map(({ key, value, keepsLease }) =>
         value === null
           ? { ...NO_OPERATION, deleteRange: { key, rangeEnd: NONE, prevKv: false } }
-          : { ...NO_OPERATION, put: { key, value, lease: 0, prevKv: false } },
+          : { ...NO_OPERATION, put: { key, value, lease: 0, prevKv: false, ignoreLease: keepsLease } },
       ),
       failure: [],
     };

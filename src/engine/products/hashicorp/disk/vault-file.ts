@@ -18,7 +18,7 @@ import type { ServerStart } from './program.ts';
 import { UNSEAL_KEYS } from './vault-key-changes.ts';
 import { LOCK_KEY } from './vault-operations.ts';
 import { checkVaultPages, DATA_BUCKET } from './vault-pages.ts';
-import { replayVaultLog, type VaultReplay } from './vault-replay.ts';
+import { type LastWrite, replayVaultLog, type VaultReplay } from './vault-replay.ts';
 import { decodeVaultState } from './vault-state.ts';
 
 const LISTED_PROBLEMS = 5;
@@ -135,20 +135,27 @@ function examinePages(bolt: BoltFile, snapshot: FileSnapshot | null, replay: Vau
   return { pages, differing, isExact: isSound && !mayBeAhead(bolt, snapshot?.index ?? 0, replay) };
 }
 
-/** The entries that vault.db claims to have applied but whose writes it lacks. Only the last write of a key counts. */
-function differingKeys(bolt: BoltFile, applied: FileSnapshot, { writes, disputed, termAt }: VaultReplay): number[] {
+/** The entries that vault.db claims to have applied but whose writes it lacks. */
+function differingKeys(bolt: BoltFile, applied: FileSnapshot, replay: VaultReplay): number[] {
+  const bucket = bolt.bucket(DATA_BUCKET);
+  const differing = listComparable(applied, replay).filter((write) => differsFromLog(bucket, write));
+  return differing.map(([, { index }]) => index).sort((a, b) => a - b);
+}
+
+/** The writes that vault.db has to hold. Only the last write of a key counts. */
+export function listComparable(
+  applied: FileSnapshot,
+  { writes, disputed, termAt }: VaultReplay,
+): [string, LastWrite][] {
   // After a snapshot from the leader, the log may end earlier, or with uncommitted entries of an older term.
   if (termAt === null || termAt < applied.term) return [];
-  const bucket = bolt.bucket(DATA_BUCKET);
-  const differing: number[] = [];
-  for (const [key, { index, crc }] of writes) {
-    if (index > applied.index || disputed.has(key)) continue;
-    const stored = storedCrc(bucket, key);
-    // A recovered copy has no lock until its server becomes active.
-    if (key === LOCK_KEY && stored === null) continue;
-    if (stored !== crc) differing.push(index);
-  }
-  return differing.sort((a, b) => a - b);
+  return [...writes].filter(([key, { index }]) => index <= applied.index && !disputed.has(key));
+}
+
+export function differsFromLog(bucket: BoltBucket | null, [key, { crc }]: [string, LastWrite]): boolean {
+  const stored = storedCrc(bucket, key);
+  // A recovered copy has no lock until its server becomes active.
+  return stored !== crc && !(key === LOCK_KEY && stored === null);
 }
 
 /**

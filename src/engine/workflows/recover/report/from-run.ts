@@ -28,6 +28,8 @@ const STEP_TITLES: Readonly<Partial<Record<RunStep, string>>> = {
   remove: 'remove the member',
   join: 'join the cluster',
   check: 'check the cluster',
+  compare: "compare the source's values with its log",
+  'take-back': 'put the original files back',
 };
 
 /** What was decided for a host. The list of steps shows whether it was carried out. */

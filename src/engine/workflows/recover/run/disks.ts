@@ -1,9 +1,14 @@
+import fs from 'node:fs';
+import path from 'node:path';
 import { type DiskOn, DiskReader, type DiskRequest } from '../../../cluster/disks/reader.ts';
 import { mayHaveFiles } from '../../../cluster/view.ts';
+import { UnreadableError } from '../../../errors.ts';
 import type { HostData } from '../../../sites/data.ts';
 import type { PartialCopy } from '../../../sites/data/partial-copy.ts';
 import { type CopyOptions, readHostDisk } from '../../../operations/install/read-disk.ts';
-import { findPartialCopy } from '../../../operations/install/partial-copies.ts';
+import { checkValues, shareOfSecond } from '../../../operations/install/check-values.ts';
+import { findPartialCopy, newPlaceForCopy } from '../../../operations/install/partial-copies.ts';
+import { systemFailure } from '../../../operations/install/run-steps.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -15,11 +20,36 @@ const readers = new WeakMap<RunCase, DiskReader<SurveyedHost>>();
 
 /** The reader that copies the data of hosts into this case. With `dataOnHosts`, the copies are partial and temporary. */
 export function disksOf(runCase: RunCase, options: RunOptions): DiskReader<SurveyedHost> {
-  const fetch = async (host: SurveyedHost, request: DiskRequest): Promise<HostDisk> =>
-    readHostDisk(host, request, { ...options, directory: runCase.open(), copy: chooseCopy(host, runCase, options) });
+  const compared = new Set<string>();
+  const fetch = async (host: SurveyedHost, request: DiskRequest): Promise<HostDisk> => {
+    const read = (copy: CopyOptions['copy']) =>
+      readHostDisk(host, request, { ...options, directory: runCase.open(), copy });
+    const disk = await read(chooseCopy(host, runCase, options));
+    if (request.part === 'log' || disk.isPartlyRead !== true || compared.has(host.name)) return disk;
+    compared.add(host.name);
+    return (await failsFirstCheck(host, runCase)) ? read('whole') : disk;
+  };
   const reader = readers.get(runCase) ?? new DiskReader(fetch);
   readers.set(runCase, reader);
   return reader;
+}
+
+/** Compares as many of the newest values with the log as the link carries in about a second. */
+async function failsFirstCheck({ server }: SurveyedHost, { directory }: RunCase): Promise<boolean> {
+  const [check, copy] = [server.product.recovery.valueCheck, findPartialCopy(server.data, directory)];
+  if (check === null || copy === null) return false;
+  const place = newPlaceForCopy(directory);
+  try {
+    const { damage, doubt } = await checkValues(await copy.fork(path.join(place, 'data')), check, {
+      spend: shareOfSecond,
+    });
+    return damage !== null || doubt !== null;
+  } catch (error) {
+    if (error instanceof UnreadableError) return true;
+    throw systemFailure(error, 'before');
+  } finally {
+    fs.rmSync(place, { recursive: true, force: true });
+  }
 }
 
 function chooseCopy(host: SurveyedHost, runCase: RunCase, options: RunOptions): CopyOptions['copy'] {

@@ -24,13 +24,14 @@ export async function dropUnappliedRebuilds(runCase: RunCase, { hosts }: Survey)
   const { journal, dropped } = runCase;
   dropped.clear();
   runCase.isSwapped = false;
-  while (journal.rebuild?.stage === 'decided') {
+  const isTakenBack = (): boolean => journal.sinceRebuild('taking-back').length > 0;
+  while (journal.rebuild !== null && (journal.rebuild.stage === 'decided' || isTakenBack())) {
     const { host: name, changeId } = journal.rebuild;
     const host = hosts.find((each) => each.name === name);
     if (host === undefined) return;
     const { change, undo } = journalsOf(await listData(host.server.data), changeId);
     runCase.isSwapped = change?.state === 'done' && undo === undefined;
-    if (change !== undefined) return;
+    if (change !== undefined && !(isTakenBack() && undo?.state === 'done')) return;
     dropped.add(changeId);
   }
 }

@@ -39,7 +39,7 @@ export async function forecastRebuild(
 ): Promise<Forecast> {
   const context = { runCase, options };
   const forecasts: Partial<Forecast>[] = [
-    { warnings: hostsWith(course, 'recover', 'start').flatMap((host) => describeUnread(host, context)) },
+    { warnings: hostsWith(course, 'recover', 'start').flatMap((host) => describeUnread(host, course, context)) },
     { warnings: course.hosts.flatMap(({ host }) => describeFetched(host, context)) },
   ];
   if (pick !== null) {
@@ -49,13 +49,17 @@ export async function forecastRebuild(
   return mergeForecasts(forecasts);
 }
 
-function describeUnread(host: SurveyedHost, { runCase, options }: Context): string[] {
+function describeUnread(host: SurveyedHost, course: Course, { runCase, options }: Context): string[] {
   const unread = partialCopyFor(host, runCase, options)?.unread ?? [];
   if (unread.length === 0) return [];
   const bytes = unread.reduce((sum, file) => sum + file.bytes, 0);
+  const isCompared =
+    hostsWith(course, 'recover').includes(host) && host.server.product.recovery.valueCheck?.isDoneByStart === false;
   return [
-    `On ${host.name}, ${showSize(bytes)} of ${listPlaces(unread)} were not read, so they were not checked for damage. ` +
-      'A run without --data-on-hosts copies them to this machine and checks them.',
+    `On ${host.name}, ${showSize(bytes)} of ${listPlaces(unread)} were not read. The start of the server checks their ` +
+      (isCompared
+        ? 'structure, and the run compares the values with the log while the cluster comes back.'
+        : 'structure.'),
   ];
 }
 

@@ -50,7 +50,17 @@ export type JournalEntry =
       readonly status: RunEvent['status'];
       readonly detail: string;
     }
-  | { readonly event: 'rebuild'; readonly rebuild: Rebuild; readonly loss: RunReport['loss'] }
+  | {
+      readonly event: 'rebuild';
+      readonly rebuild: Rebuild;
+      readonly loss: RunReport['loss'];
+      /** Set if the plan was made from all of the source's data, whose values were then compared with its log. */
+      readonly isReadWhole?: boolean;
+    }
+  /** The server has ended on the rebuilt data without having served, and the original files go back. */
+  | { readonly event: 'taking-back' }
+  /** It precedes `done` by as long as the check of the source still takes. */
+  | { readonly event: 'full-strength' }
   /** The checks of a restore. Those of a recovery are in the case beside its plan. */
   | { readonly event: 'checked'; readonly step: 'rehearse' | 'verify'; readonly checks: readonly CheckLine[] }
   /** Where the earlier data of a host is, after it was copied or set aside. */

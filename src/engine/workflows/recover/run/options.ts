@@ -70,6 +70,8 @@ export interface RunOptions {
   readonly rehearsal?: RehearsalServerOptions | undefined;
   /** Keeps the backup on each host, and fetches only what the decision and the rewrite need. */
   readonly dataOnHosts?: boolean | undefined;
+  /** Whether the values that the check of the source finds damaged are put right in the running cluster. */
+  readonly repairsValues?: boolean | undefined;
   readonly unsealCommand?: string | undefined;
   /** Issues certificates for members that get a new id. */
   readonly authorityKey?: string | undefined;

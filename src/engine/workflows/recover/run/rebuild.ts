@@ -2,12 +2,11 @@ import crypto from 'node:crypto';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { Rebuild } from '../../../cluster/situation/facts.ts';
-import { CheckFailedError, DriftError, InspectorError, RefusedError } from '../../../errors.ts';
+import { CheckFailedError, DriftError, RefusedError } from '../../../errors.ts';
 import { readNextAddresses } from '../../../sites/addresses.ts';
 import { installData } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import type { PartialCopy } from '../../../sites/data/partial-copy.ts';
-import { HostError } from '../../../sites/host.ts';
 import type { MissingCredentials } from '../../../live/client-conventions.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { isDenied, isTransient } from '../../../live/failures.ts';
@@ -21,6 +20,7 @@ import { serversOf } from '../../../model/snapshot-file.ts';
 import { removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { settleAll } from '../../../system/parallel.ts';
+import { removeAtEnd } from '../../../system/remove-at-end.ts';
 import { retry } from '../../../system/wait.ts';
 import { startServers } from '../../../operations/restart/start-server.ts';
 import { prepareFirstMember } from '../../../operations/rejoin/join.ts';
@@ -54,6 +54,7 @@ import { type RunCase, undoRunCommand } from './run-case.ts';
 import { makeClusterOfOne } from './sequence.ts';
 import type { Steps } from './steps.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
+import { takeBackStart } from './take-back.ts';
 
 export const NO_PROGRAM_HERE = 'this machine has no server program of that version';
 const VERIFY_MS = 60_000;
@@ -127,12 +128,14 @@ async function start(steps: Steps, source: SurveyedHost, { rebuild, plan }: NewD
   const { journal, options, runCase } = steps;
   if (plan === null && options.dataOnHosts === true) removeTree(REAL_FILES, restoredIn(rebuild, runCase));
   journal.note({ event: 'starting' });
-  await steps.take('start', source, async () => {
-    await startServers([source.server], steps.startOptions).catch((error: unknown) => {
-      throw plan !== null && options.dataOnHosts === true ? withUnreadHint(error) : error;
+  try {
+    await steps.take('start', source, async () => {
+      await startServers([source.server], steps.startOptions);
+      return 'a cluster of one';
     });
-    return 'a cluster of one';
-  });
+  } catch (error) {
+    throw await takeBackStart(steps, source, { changeId: rebuild.changeId, plan }, error);
+  }
   steps.noteServing();
 }
 
@@ -166,13 +169,6 @@ async function keepServerProgram({ server, isRunning }: SurveyedHost, { dataOnHo
     needsKeptProgram(server)
   )
     await keepProgram(server, await listData(server.data));
-}
-
-/** Without a rehearsal, the real server is the first to meet damage in the parts that were not read. */
-function withUnreadHint(error: unknown): unknown {
-  if (!(error instanceof InspectorError) || error instanceof HostError) return error;
-  const advice = 'If the server reports damaged data, undo the run and repeat it without --data-on-hosts';
-  return Object.assign(error, { hint: `${error.hint}. ${advice}` });
 }
 
 /** The directory in the case that holds the data which was restored from a snapshot. */
@@ -289,7 +285,7 @@ async function prepareRecovery(
     },
     isKubernetes: plan.kubernetes !== undefined,
   };
-  journal.note({ event: 'rebuild', rebuild, loss });
+  journal.note({ event: 'rebuild', rebuild, loss, isReadWhole: plan.partlyRead === undefined });
   return { rebuild, ...prepared };
 }
 
@@ -349,6 +345,8 @@ async function buildRestored(
   const changeId = steps.journal.nextChangeId();
   const restored = `restored-${changeId}`;
   const into = path.join(steps.runCase.directory, restored);
+  // A later command finishes a swap that has begun with the files on the host, and otherwise builds the data again.
+  if (steps.options.dataOnHosts === true) removeAtEnd(into);
   const reading = readStored(course, steps.options);
   await steps.take('rehearse', null, () => rehearseRestore(steps, course, source));
   let report!: RestoreReport;

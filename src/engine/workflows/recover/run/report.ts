@@ -199,6 +199,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
   const from = rebuilt?.rebuild.from;
   return {
     ...main,
+    owedCheck: undefined,
     state,
     ...describeRestored(journal),
     loss,
@@ -214,7 +215,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     events: journal.events,
     startedAt: first.startedAt,
     servingAt: journal.all('serving').at(-1)?.at ?? null,
-    fullStrengthAt: journal.all('done').at(-1)?.at ?? null,
+    fullStrengthAt: (journal.all('full-strength').at(-1) ?? journal.all('done').at(-1))?.at ?? null,
     voters: { healthy: countHealthy(health), wanted: last.voters.wanted },
   };
 }

@@ -12,6 +12,7 @@ import type { Replay } from '../../../operations/replay/plan.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
 import { describeReturnedVoters } from './block-voters.ts';
+import { beginSourceCheck, describeOpenCheck, type RunningCheck } from './check-source.ts';
 import { type Chosen, chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
 import { readAhead } from './disks.ts';
@@ -79,8 +80,8 @@ interface Assessment extends Chosen {
 }
 
 /**
- * Surveys the hosts and chooses what to do. Nothing on a host changes until `execute` is called. The data of hosts that
- * do not serve is copied into the case, where it is read and later serves as their backup.
+ * Surveys the hosts and chooses what to do. Nothing on a host changes until `execute` is called. Of the hosts that do
+ * not serve, the data that is needed is copied into the case.
  * @throws {HostError} If a host answers and cannot be used.
  */
 export async function prepareRun(options: RunOptions): Promise<PreparedRun> {
@@ -202,6 +203,7 @@ class Run {
     const course = { ...decided, recordedRevisions, risks: [...notices, ...decided.risks, ...forecast.warnings] };
     const drafted = {
       ...previewCourse({ course, forecast }, survey, journal, options),
+      ...describeOpenCheck(journal, survey),
       ...(this.leftDrill.clear !== null && { clearsDrill: true as const }),
       startedAt: this.startedAt,
     };
@@ -354,23 +356,32 @@ class Run {
     const members = survey.hosts.flatMap((host) => provenCluster(host)?.list.members.map(({ id }) => id) ?? []);
     const record = change.record(this.records, describeRun(journal, [...new Set(members)]));
     const steps = new Steps(runCase, options, change.gate, checkJoins, () => record.write());
+    let checking: RunningCheck | undefined;
     try {
       const [source] = hostsWith(course, 'recover', 'restore');
       if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
+      checking = beginSourceCheck(steps, survey);
       const health = await growCluster(steps, course);
       const [pods, returned] = await Promise.all([awaitReadyPods(survey, true), describeReturnedVoters(course)]);
-      const state = judgeOutcome(health, preview.voters.wanted);
+      const strength = judgeOutcome(health, preview.voters.wanted);
+      const { notes, sourceCheck, hasRepaired = false } = await checking.finish(strength === 'done');
+      const state = sourceCheck === undefined ? strength : 'partial';
       if (state === 'done') {
         journal.note({ event: 'done' });
         runCase.promisesNoLoss = false;
       }
       await record.end(state !== 'done', true);
       const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
-      const report = { ...incident, risks: [...returned, ...incident.risks] };
+      const report = {
+        ...incident,
+        ...(sourceCheck && { sourceCheck }),
+        risks: [...returned, ...incident.risks, ...notes],
+      };
       await keepReport(report, options.tool);
       await recordInRepository(this.backup, report, options);
-      return { ...report, changed: changesHosts(course) };
+      return { ...report, changed: hasRepaired || changesHosts(course) };
     } catch (error) {
+      await checking?.cancel();
       this.serversNow = await observeServers(course);
       await record.end(true).catch(() => {});
       // The report must not hide the error, which may be a full disk on this machine.

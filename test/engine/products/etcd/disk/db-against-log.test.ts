@@ -66,7 +66,7 @@ describe("etcd's db against its log", () => {
     const others = ['a', 'b', 'c'].map((key): Pair => [key, `value of ${key}`]);
 
     /** The rows have the revisions from 2 on, and the entries the indexes from 1 on. */
-    function changed(rows: readonly Pair[], entries: readonly Buffer[], isFromFirst = false): number[][] {
+    function changed(rows: readonly Pair[], entries: readonly Buffer[], isFromFirst = false) {
       member = path.join(temporaryDirectory('db-against-log-'), 'db');
       const items = rows.map(([key, value], at) => {
         const revision = Buffer.alloc(17).fill('_', 8, 9);

@@ -159,6 +159,7 @@ export interface PutRequest {
   value: Uint8Array;
   lease: number;
   prevKv: boolean;
+  ignoreLease?: boolean | undefined;
 }
 
 export interface PutResponse {
@@ -1745,7 +1746,7 @@ export const RangeResponse: MessageFns<RangeResponse> = {
 };
 
 function createBasePutRequest(): PutRequest {
-  return { key: new Uint8Array(0), value: new Uint8Array(0), lease: 0, prevKv: false };
+  return { key: new Uint8Array(0), value: new Uint8Array(0), lease: 0, prevKv: false, ignoreLease: undefined };
 }
 
 export const PutRequest: MessageFns<PutRequest> = {
@@ -1761,6 +1762,9 @@ export const PutRequest: MessageFns<PutRequest> = {
     }
     if (message.prevKv !== false) {
       writer.uint32(32).bool(message.prevKv);
+    }
+    if (message.ignoreLease !== undefined) {
+      writer.uint32(48).bool(message.ignoreLease);
     }
     return writer;
   },
@@ -1808,6 +1812,14 @@ export const PutRequest: MessageFns<PutRequest> = {
             }
 
             message.prevKv = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.ignoreLease = reader.bool();
             continue;
           }
         }

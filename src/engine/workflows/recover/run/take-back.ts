@@ -1,0 +1,54 @@
+// The real server is the first to read all pages of a source that stayed on its host. If it ends on them, the original
+// files go back, and the next command fetches and judges all of them.
+import { InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
+import type { RecoveryPlan } from '../../../model/plan.ts';
+import { journalsOf, undoDataChange } from '../../../sites/data.ts';
+import { listData } from '../../../sites/data/listing.ts';
+import { HostError } from '../../../sites/host.ts';
+import { undoSettingsChange } from '../../../sites/platforms.ts';
+import { disksOf } from './disks.ts';
+import type { Steps } from './steps.ts';
+import type { SurveyedHost } from './survey.ts';
+
+const ASK_MS = 2000;
+
+/** Takes a failed start back if the server is proven never to have served. Returns the error to report. */
+export async function takeBackStart(
+  steps: Steps,
+  source: SurveyedHost,
+  { changeId, plan }: { readonly changeId: string; readonly plan: RecoveryPlan | null },
+  error: unknown,
+): Promise<unknown> {
+  // A server that was not started, that is slow or that waits for its keys has shown nothing about its data.
+  const isOpen = [HostError, RefusedError, UnreachableError].some((kind) => error instanceof kind);
+  if (!(error instanceof InspectorError) || isOpen || plan?.partlyRead === undefined) return error;
+  const { journal, options, gate } = steps;
+  const { server, name } = source;
+  if (journal.sinceRebuild('serving').length > 0) return error;
+  const { state } = await options.access.ask(server, ASK_MS);
+  if (state !== 'closed' && state !== 'silent') return error;
+  await steps.stop([source], { kind: 'idle', server, access: options.access });
+  const isBegun = journalsOf(await listData(server.data), changeId).undo !== undefined;
+  if (!isBegun && (await mayHaveServed(steps, source, plan))) return error;
+  journal.note({ event: 'taking-back' });
+  await steps.take('take-back', source, () =>
+    gate.overwrite(name, async () => {
+      await undoDataChange(server.data, changeId);
+      await undoSettingsChange(server, changeId);
+      return 'the server never served, and has its original files again';
+    }),
+  );
+  const advice = `The original files are back on ${name}. The next run fetches and checks all of them, and chooses anew`;
+  return Object.assign(error, { hint: `${error.hint}. ${advice}` });
+}
+
+/** A leader appends an entry before it serves. A log that cannot be read proves nothing. */
+async function mayHaveServed({ runCase, options }: Steps, source: SurveyedHost, { outcome }: RecoveryPlan) {
+  const { reading } = await disksOf(runCase, options).readLog({ ...source, isRunning: false }, Infinity);
+  if (reading === null) return true;
+  const { log, lastEntry, damage } = reading.report;
+  return (
+    damage.some(({ tail }) => (tail?.index ?? 0) > outcome.lastEntry.index) ||
+    Math.max(log.lastIndex, lastEntry.index) > outcome.lastEntry.index
+  );
+}
