@@ -119,17 +119,30 @@ export interface SettingsTrial {
   /** The variables of the server that it needs. */
   readonly variables: RegExp;
   /**
-   * Returns null if these settings cannot be tried. A variable without a value is removed.
+   * Returns null if these settings cannot be tried.
    * @param files The configuration files and directories that the flags name.
    */
   start(
-    flags: ServerCommand['flags'],
+    command: Pick<ServerCommand, 'flags' | 'environment'>,
     files: readonly string[],
     settings: ReadonlyMap<string, string>,
-  ): { readonly args: readonly string[]; readonly environment?: Readonly<Record<string, string | null>> } | null;
-  /** What it prints once it has accepted them, and if it rejects them. Any other end says nothing about the settings. */
-  readonly accepted: readonly string[];
-  readonly rejected: readonly string[];
+  ): TrialStart | null;
+  /**
+   * How it ends once it has accepted them. Every other end is a rejection, whatever its words.
+   * - `exit`: with 0. It is a subcommand that only checks, and sees the interfaces of the host.
+   * - Texts: with one of them. It is the server itself, which has no network and fails to open `NO_DIRECTORY`.
+   */
+  readonly accepted: 'exit' | readonly string[];
+  /** What it prints if the trial is at fault, and not the settings. */
+  readonly inconclusive?: RegExp;
+}
+
+export interface TrialStart {
+  readonly args: readonly string[];
+  /** A variable without a value is removed. */
+  readonly environment?: Readonly<Record<string, string | null>>;
+  /** Further configuration files by their names. Their paths are added to the arguments. */
+  readonly files?: Readonly<Record<string, string>>;
 }
 
 /** The command that runs before each stop of a container. */
@@ -200,8 +213,8 @@ export interface ServerProgram {
 
 /** The command line and environment of a server. */
 export interface ServerCommand {
-  /** The flags in their order, named without dashes. */
-  readonly flags: readonly { readonly name: string; readonly value: string }[];
+  /** The flags in their order, named without dashes. A switch is given without a value, and has an empty one here. */
+  readonly flags: readonly { readonly name: string; readonly value: string; readonly isSwitch?: true }[];
   /** The arguments that are neither flags nor their values. */
   readonly words: readonly string[];
   readonly environment: ReadonlyMap<string, string>;

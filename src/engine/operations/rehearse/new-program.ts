@@ -1,7 +1,7 @@
 // Tries the program that is installed on a host, while the server there still runs the old one.
 import fs from 'node:fs';
 import path from 'node:path';
-import { printable } from '../../model/control-characters.ts';
+import type { SettingsTrial } from '../../model/host-rules.ts';
 import { hideSecrets } from '../../model/secrets.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { listData } from '../../sites/data/listing.ts';
@@ -9,6 +9,7 @@ import { sendFile } from '../../sites/paths/send-file.ts';
 import { scratchDirectory } from '../../sites/paths/unpack-room.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { kindNamed } from '../../sites/servers/find/kinds.ts';
+import { reasonInLog, showLogText } from '../../sites/services/server-log.ts';
 import { resolved } from '../../sites/settings/launch.ts';
 import { CONFIG_FLAGS } from '../../sites/settings/read-settings.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
@@ -20,8 +21,11 @@ import { failed, passed, unproven, type Verdict } from './verdict.ts';
 
 const TRIAL_MS = 60_000;
 const SHOWN_CHARS = 400;
+/** The exit codes of a program that was ended at its time limit. */
+const KILLED = [124, 137];
+const NOT_A_REASON = /^WARNING|\[(?:INFO|WARN)\]|"level":"info"| [INW] \| /;
 
-/** Lets the program check the settings with which the server starts next. It opens no data, and has no network. */
+/** Lets the program check the settings with which the server starts next. It opens no data. */
 export async function trySettings(server: HostServer): Promise<Verdict> {
   const { host, product, program, launch, locate, nextStart, settings, data } = server;
   const trial = kindNamed(product.name).installation.settingsTrial;
@@ -32,27 +36,42 @@ export async function trySettings(server: HostServer): Promise<Verdict> {
   const values = [...launch.flags.map(({ value }) => value), ...variables.map(([, value]) => value)];
   if (values.some((value) => resolved(value) === null)) return unproven('only a shell can work out its command line');
   const files = launch.flags.filter(({ name }) => CONFIG_FLAGS.includes(name)).map(({ value }) => locate(value));
-  const start = trial.start(launch.flags, files, nextStart?.settings ?? settings);
+  const start = trial.start(launch, files, nextStart?.settings ?? settings);
   if (start === null) return unproven('with these settings, it would open the data of the server');
 
   const exports = Object.entries({ ...Object.fromEntries(variables), ...start.environment }).flatMap(([name, value]) =>
     value === null ? [] : `export ${name}=${shellQuote(value)}`,
   );
-  const command = [...exports, `set -- ${[...program, ...start.args].map(shellQuote).join(' ')}`].join('\n');
+  const written = Object.entries(start.files ?? {}).map(([name, text]) => [`"$files"/${name}`, shellQuote(text)]);
+  const command = [
+    ...exports,
+    ...written.map(([file, text]) => `printf %s ${text} >${file} || skip no-room`),
+    `set -- ${[...[...program, ...start.args].map(shellQuote), ...written.map(([file]) => file)].join(' ')}`,
+  ].join('\n');
   const result = await host.run(
     shellScript('operations/rehearse/shell/try-settings.sh'),
-    placeArguments(await listData(data)),
+    [...placeArguments(await listData(data)), trial.accepted === 'exit' ? 'check' : 'server'],
     { input: [Buffer.from(command)], timeoutMs: TRIAL_MS, mayLeaveProcesses: true },
   );
-  const lines = result.stdout.trim().split('\n');
-  const at = lines.findIndex((line) => trial.rejected.some((mark) => line.includes(mark)));
-  const quote = (shown: readonly string[]): string =>
-    printable(hideSecrets(shown.join(' ').replaceAll(/\s+/g, ' ').trim()).slice(0, SHOWN_CHARS));
-  // A list of errors follows the line that announces it.
-  if (at !== -1) return failed(quote(lines.slice(at, lines[at]?.endsWith(':') === true ? at + 3 : at + 1)));
-  if (trial.accepted.some((mark) => result.stdout.includes(mark))) return passed('');
-  if (result.stdout.startsWith('skipped\t')) return unproven(reasonIn(result, host.name));
-  return unproven(`its check on ${host.name} gave no verdict (${quote(lines.slice(-1)) || 'it printed nothing'})`);
+  const [, code, output = ''] = /^exit\t(\d+)\n(.*)$/s.exec(result.stdout) ?? [];
+  return code === undefined ? unproven(reasonIn(result, host.name)) : judgeTrial(trial, Number(code), output);
+}
+
+/** A program that fails has rejected its settings, unless it is known to have failed for another reason. */
+export function judgeTrial({ accepted, inconclusive }: SettingsTrial, code: number, output: string): Verdict {
+  if (accepted === 'exit' ? code === 0 : accepted.some((mark) => output.includes(mark))) return passed('');
+  const said = quoteReason(output);
+  const saysNothing = code === 0 || KILLED.includes(code) || inconclusive?.test(output) === true;
+  if (saysNothing) return unproven(`its check gave no verdict (${said || 'it printed nothing'})`);
+  return failed(said || `it ended with ${code}, and printed nothing`);
+}
+
+/** A short message is shown whole. A long output is a log, a usage text or a stack trace around the reason. */
+function quoteReason(output: string): string {
+  const lines = output.split('\n').filter((line) => !NOT_A_REASON.test(line));
+  const whole = lines.join(' ').replaceAll(/\s+/g, ' ').trim();
+  const reason = whole.length <= SHOWN_CHARS ? whole : (reasonInLog(lines.join('\n')) ?? '');
+  return showLogText(hideSecrets(reason), SHOWN_CHARS);
 }
 
 /**

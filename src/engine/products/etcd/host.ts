@@ -89,17 +89,27 @@ const server: ServerProfile = {
     // etcd checks its flags before it looks at its data directory. A configuration file would outrank that directory.
     settingsTrial: {
       variables: /^ETCD_/,
-      start(flags, files, settings) {
+      start({ flags, environment }, files, settings) {
         if (files.length > 0 || settings.has('config-file')) return null;
-        // A flag without a value may be a switch or an empty text, and the log must not reach the server's own file.
-        const kept = flags.filter(({ name, value }) => value !== '' && !['log-outputs', 'data-dir'].includes(name));
+        // A setting stays where it is given, because etcd rejects one that is both a flag and a variable.
+        const harmless = new Map([
+          ['data-dir', NO_DIRECTORY],
+          ['log-outputs', 'stderr'],
+          ['enable-log-rotation', 'false'],
+        ]);
+        const args = flags.map(({ name, value, isSwitch }) =>
+          isSwitch && !harmless.has(name) ? `--${name}` : `--${name}=${harmless.get(name) ?? value}`,
+        );
+        const variables = [...harmless]
+          .map(([name, value]) => [`ETCD_${name.toUpperCase().replaceAll('-', '_')}`, value] as const)
+          .filter(([name]) => (environment.get(name) ?? '') !== '');
+        const hasDirectory = flags.some(({ name }) => name === 'data-dir') || environment.get('ETCD_DATA_DIR');
         return {
-          args: [...kept.map(({ name, value }) => `--${name}=${value}`), `--data-dir=${NO_DIRECTORY}`],
-          environment: { ETCD_DATA_DIR: null, ETCD_LOG_OUTPUTS: null, ETCD_ENABLE_LOG_ROTATION: null },
+          args: hasDirectory ? args : [`--data-dir=${NO_DIRECTORY}`, ...args],
+          environment: Object.fromEntries(variables),
         };
       },
-      accepted: ['not a directory', 'error listing data dir'],
-      rejected: ['flag provided but not defined', 'failed to verify flags', 'error verifying flags', 'invalid value'],
+      accepted: [`${NO_DIRECTORY}: not a directory`, 'error listing data dir'],
     },
     inFile(name, value) {
       const [, peer, security] =

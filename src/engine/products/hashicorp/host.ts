@@ -6,7 +6,6 @@ import {
   firstSetting,
   type HostRules,
   joinItems,
-  NO_DIRECTORY,
   type ServerProfile,
   serverProgram,
   type Settings,
@@ -18,6 +17,7 @@ import { CONSUL_IMAGES, VAULT_IMAGES } from './images.ts';
 import { SEAL_PLUGINS, SEALS } from './conditions.ts';
 import { addListenerSettings, records } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
+import { CONSUL_TRIAL, NOMAD_TRIAL, VAULT_TRIAL } from './settings-trials.ts';
 
 const RAFT_DATABASES = ['raft/wal/wal-meta.db', 'raft/raft.db'];
 const RAFT_FILES = [...RAFT_DATABASES, 'raft/wal/*.wal'];
@@ -61,12 +61,7 @@ const consul: ServerProfile = {
     heldFiles: RAFT_FILES,
     versionArguments: ['version'],
     inFile: consulSetting,
-    settingsTrial: {
-      variables: /^CONSUL_/,
-      start: (_flags, files) => ({ args: ['validate', ...files] }),
-      accepted: ['Configuration is valid'],
-      rejected: ['failed to parse', 'invalid config key', 'Error parsing'],
-    },
+    settingsTrial: CONSUL_TRIAL,
   },
 };
 
@@ -97,12 +92,7 @@ const nomad: ServerProfile = {
     heldFiles: [...RAFT_FILES, ...RAFT_FILES.map((name) => `server/${name}`)],
     versionArguments: ['version'],
     inFile: nomadSetting,
-    settingsTrial: {
-      variables: /^NOMAD_/,
-      start: (_flags, files) => ({ args: ['config', 'validate', ...files] }),
-      accepted: ['Configuration is valid'],
-      rejected: ['rror loading'],
-    },
+    settingsTrial: NOMAD_TRIAL,
   },
 };
 
@@ -149,18 +139,7 @@ const vault: ServerProfile = {
     versionArguments: ['version'],
     inFile: vaultSetting,
     // Vault has no command for this. It checks its settings before it opens its storage, and listens only after that.
-    settingsTrial: {
-      variables: /^(?:VAULT|BAO)_/,
-      start: (_flags, files, settings) =>
-        settings.get('storage') === 'raft'
-          ? {
-              args: ['server', ...files.map((file) => `-config=${file}`)],
-              environment: { VAULT_RAFT_PATH: NO_DIRECTORY, BAO_RAFT_PATH: NO_DIRECTORY },
-            }
-          : null,
-      accepted: ['Error initializing storage'],
-      rejected: ['rror loading configuration', 'disable_mlock must be configured'],
-    },
+    settingsTrial: VAULT_TRIAL,
   },
 };
 

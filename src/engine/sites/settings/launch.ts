@@ -100,7 +100,7 @@ export function parseCommand(words: readonly string[]): ParsedCommand {
   // `env ETCD_NAME=n1 etcd`, or the same in a shell.
   const assigned = parseAssignments(words.slice(0, Math.max(0, at))).filter(([name]) => /^[A-Za-z_]\w*$/.test(name));
   const own = words.slice(at + 1);
-  const flags: { name: string; value: string }[] = [];
+  const flags: ParsedCommand['flags'][number][] = [];
   const rest: string[] = [];
   for (let next = 0; next < own.length; next += 1) {
     const word = own[next] ?? '';
@@ -111,7 +111,8 @@ export function parseCommand(words: readonly string[]): ParsedCommand {
     }
     const following = own[next + 1];
     const takesNext = match[2] === undefined && following !== undefined && !following.startsWith('-');
-    flags.push({ name: toKey(match[1]), value: match[2] ?? (takesNext ? following : '') });
+    const value = match[2] ?? (takesNext ? following : undefined);
+    flags.push({ name: toKey(match[1]), value: value ?? '', ...(value === undefined && { isSwitch: true }) });
     if (takesNext) next += 1;
   }
   return {

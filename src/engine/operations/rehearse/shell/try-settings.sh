@@ -1,9 +1,21 @@
-# Runs a server's program as its user and without a network, and prints the end of its output. The input is shell code
-# that exports its variables and sets the command as the arguments, which keeps both out of the list of processes.
+# Runs a server's program as its user, and prints its exit code and the end of its output. It has no network, unless the
+# third argument is "check". The input is shell code that exports its variables, writes further files into the directory
+# $files, and sets the command as the arguments, which keeps all of that out of the list of processes.
 . ./room.sh
-isolated timeout 10 true 2>/dev/null || skip no-namespace
-{ command=$(cat) && output=$(mktemp) && cd /; } || skip no-room
-trap 'rm -f "$output"' EXIT
+confined() {
+  if [ "$mode" != check ]; then isolated "$@"
+  elif [ "${owner%:*}" = "$(id -u)" ]; then "$@"
+  else setpriv --reuid "${owner%:*}" --regid "${owner#*:}" --clear-groups "$@"
+  fi
+}
+mode=$3
+confined timeout 10 true 2>/dev/null || skip no-namespace
+{ command=$(cat) && output=$(mktemp) && files=$(mktemp -d) && cd /; } || skip no-room
+trap 'rm -rf "$output" "$files"' EXIT
 # A file does not wait for the children that a wrapper may leave behind, as a pipe would.
-(eval "$command" && isolated timeout -s KILL 30 "$@") </dev/null >"$output" 2>&1
-tail -c 16384 "$output"
+(
+  eval "$command" && chown -R "$owner" "$files" || skip no-room
+  confined timeout -s KILL 30 "$@" </dev/null >"$output" 2>&1
+  printf 'exit\t%s\n' "$?"
+)
+tail -c 65536 "$output"
