@@ -31,8 +31,10 @@ async function plainLoop(bed: Bed): Promise<() => Promise<void>> {
 
 async function withTool(bed: Bed, program: string): Promise<() => Promise<void>> {
   const to = /\d+\.\d+\.\d+/.exec(await bed.root(1, `${bed.installer.name} --version`))![0];
+  // The restarts are measured, and not the watch of the first member.
+  const soak = program === 'raft-inspector' ? '--soak 0s ' : '';
   const file = `plan-${(plans += 1)}.yaml`;
-  const planned = await type(bed, `${program} upgrade plan --to ${to} ${bed.hostFlags().join(' ')} -o ${file}`);
+  const planned = await type(bed, `${program} upgrade plan --to ${to} ${soak}${bed.hostFlags().join(' ')} -o ${file}`);
   assert.equal(planned.code, 0, planned.said);
   return async () => {
     const done = await type(bed, `${program} upgrade run ${file} ${typedFlags(bed)} --execute`);

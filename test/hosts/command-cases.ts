@@ -108,7 +108,7 @@ async function upgrade(operator: HostOperator): Promise<void> {
   const confirmed = await operator.confirmed();
   await operator.run('upgrade plan', '--to', to, '-o', 'given-up.yaml');
   await operator.run('upgrade abort', 'given-up.yaml', ...confirmed);
-  await operator.run('upgrade plan', '--to', to, '-o', 'upgrade.yaml');
+  await operator.run('upgrade plan', '--to', to, '--soak', '0s', '-o', 'upgrade.yaml');
   await Promise.all(bed.hosts.map((n) => bed.root(n, `ln -sfn ${NEXT_RELEASE}/etcd /usr/bin/etcd`)));
   await operator.run('upgrade run', 'upgrade.yaml', ...confirmed);
   assert.deepEqual(

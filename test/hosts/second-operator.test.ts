@@ -57,7 +57,7 @@ describe('hosts: a change that another operator continues', function () {
   });
 
   it('continues a killed rolling restart from an empty directory', async () => {
-    assert.equal((await type('d', onHosts('upgrade plan --to 3.5.16 -o up.yaml'))).code, 0);
+    assert.equal((await type('d', onHosts('upgrade plan --soak 0s --to 3.5.16 -o up.yaml'))).code, 0);
     const running = begin('d', 'raft-inspector upgrade run up.yaml --execute');
     const journal = bed().laptopPath('d/up.yaml.run/journal.ndjson');
     await waitFor('a stop', () => fs.readFileSync(journal, 'utf8').includes('"stopped"'), 120_000, 5);

@@ -59,10 +59,11 @@ describe('live: a rolling upgrade of etcd', function () {
   }
 
   const upgrade = (...words: string[]): Promise<Envelope<UpgradeReport>> => tool(['upgrade', ...words]);
+  const QUICK = ['--soak', '0s', '--override', 'no-snapshot'];
   const messageOf = ({ error }: Envelope<unknown>): string => error?.message ?? '';
 
   function plan(to: string, minor: string, file: string, words = trio.words): Promise<Envelope<UpgradePlan>> {
-    return tool(['upgrade', 'plan', '--to', to, ...words, '--hook-restart', agent.hook(minor), '-o', file]);
+    return tool(['upgrade', 'plan', '--to', to, ...QUICK, ...words, '--hook-restart', agent.hook(minor), '-o', file]);
   }
 
   const connect = (): Promise<LiveCluster> =>
@@ -155,7 +156,7 @@ describe('live: a rolling upgrade of etcd', function () {
     const writer = new RetryingWriter(await connect());
     const go = async (to: string, minor: string): Promise<UpgradeReport> => {
       const file = `to-${to}.yaml`;
-      const words = ['--to', to, ...trio.words, '--hook-restart', agent.hook(minor), '-o', file];
+      const words = ['--to', to, ...QUICK, ...trio.words, '--hook-restart', agent.hook(minor), '-o', file];
       const planned = await upgrade('plan', ...words, '--override', 'patch-too-old');
       assert.equal(planned.exit.code, 0, JSON.stringify(planned));
       const ran = await upgrade('run', file, '--execute');
@@ -267,7 +268,17 @@ describe('live: a rolling upgrade of etcd', function () {
 
   it('a restart command that fails, or leaves the old version, stops the upgrade and says so', async () => {
     await start('plain');
-    await upgrade('plan', '--to', NEW, ...trio.words, '--hook-restart', 'echo no such host; exit 7', '-o', 'bad.yaml');
+    await upgrade(
+      'plan',
+      '--to',
+      NEW,
+      ...QUICK,
+      ...trio.words,
+      '--hook-restart',
+      'echo no such host; exit 7',
+      '-o',
+      'bad.yaml',
+    );
     const envelope = await upgrade('run', 'bad.yaml', '--execute');
     assert.equal(envelope.exit.code, 8);
     assert.match(envelope.findings[0]?.message ?? '', /ended with 7: no such host/);
@@ -276,7 +287,7 @@ describe('live: a rolling upgrade of etcd', function () {
 
     // It may stop its member at any moment, when the run no longer waits for it: no other upgrade begins.
     const untilTestEnds = `for n in $(seq 300); do test -d '${trio.root}' || break; sleep 1; done`;
-    await upgrade('plan', '--to', NEW, ...trio.words, '--hook-restart', untilTestEnds, '-o', 'slow.yaml');
+    await upgrade('plan', '--to', NEW, ...QUICK, ...trio.words, '--hook-restart', untilTestEnds, '-o', 'slow.yaml');
     const slow = await upgrade('run', 'slow.yaml', '--execute', '--restart-timeout', '1s');
     assert.match(slow.findings[0]?.message ?? '', /is still running after 1 s/);
     assert.equal((await plan(NEW, '3.5', 'up.yaml')).exit.code, 0);

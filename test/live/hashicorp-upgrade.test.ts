@@ -42,7 +42,8 @@ describe('live: a rolling upgrade between versions', function () {
       await run('snapshot', 'save', '-o', snapshot, ...words);
       const [from, to] = [versionOf(old), versionOf(recent)];
       const hook = ['--hook-restart', agent.hook(), '--snapshot', snapshot, '-o', file];
-      await run('upgrade', 'plan', '--to', to, ...words, ...hook);
+      const lock = product === 'vault' ? ['--override', 'no-lock'] : [];
+      await run('upgrade', 'plan', '--to', to, '--soak', '0s', ...lock, ...words, ...hook);
       const { forecast } = await run<UpgradeReport>('upgrade', 'run', file);
       const sealed = forecast?.warnings.filter((warning) => warning.includes('is sealed after its start'));
       assert.deepEqual([forecast?.obstacles, sealed?.length], [[], product === 'vault' ? 1 : 0]);

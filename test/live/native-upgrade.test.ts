@@ -53,7 +53,8 @@ for (const release of RELEASES)
       };
       const plan = async (to: string, name: string): Promise<string> => {
         const file = path.join(trio.root, name);
-        await upgrade('plan', '--to', to, ...trio.words, '--hook-restart', agent.hook(to), '-o', file);
+        const quick = ['--soak', '0s', '--override', 'no-snapshot'];
+        await upgrade('plan', '--to', to, ...quick, ...trio.words, '--hook-restart', agent.hook(to), '-o', file);
         return file;
       };
       const writer = new RetryingWriter(

@@ -45,7 +45,7 @@ describe('live: a rolling restart', function () {
       const tool = `"${process.execPath}" "${BIN}" lab`;
       const hook = `${tool} kill $RAFT_INSPECTOR_MEMBER --dir lab && ${tool} start $RAFT_INSPECTOR_MEMBER --dir lab`;
       const to = data.members[0]?.version ?? '';
-      await run(['upgrade', 'plan', '--to', to, ...lab, '--hook-restart', hook, '-o', 'up.json']);
+      await run(['upgrade', 'plan', '--soak', '0s', '--to', to, ...lab, '--hook-restart', hook, '-o', 'up.json']);
       assertRestarted(await run<UpgradeReport>(['upgrade', 'run', 'up.json', '--execute']));
     } finally {
       await run(['lab', 'down', '--dir', 'lab']);
@@ -69,7 +69,19 @@ describe('live: a rolling restart', function () {
     });
     try {
       const to = (await run<MemberList>(['member', 'list', ...trio.words])).data.members[0]?.version ?? '';
-      await run(['upgrade', 'plan', '--to', to, ...trio.words, '--hook-restart', agent.hook(), '-o', 'up.yaml']);
+      await run([
+        'upgrade',
+        'plan',
+        '--soak',
+        '0s',
+        '--to',
+        to,
+        ...trio.words,
+        '--hook-restart',
+        agent.hook(),
+        '-o',
+        'up.yaml',
+      ]);
       const paused = await run<UpgradeReport>(['upgrade', 'run', 'up.yaml', '--execute']);
       assert.equal(paused.exit.code, 8);
       assert.match(paused.findings[0]?.message ?? '', /was not restarted/);
@@ -92,7 +104,19 @@ describe('live: a rolling restart', function () {
     });
     try {
       const to = (await run<MemberList>(['member', 'list', ...trio.words])).data.members[0]?.version ?? '';
-      await run(['upgrade', 'plan', '--to', to, ...trio.words, '--hook-restart', agent.hook(), '-o', 'up.yaml']);
+      await run([
+        'upgrade',
+        'plan',
+        '--soak',
+        '0s',
+        '--to',
+        to,
+        ...trio.words,
+        '--hook-restart',
+        agent.hook(),
+        '-o',
+        'up.yaml',
+      ]);
       const upgrade = ['upgrade', 'run', 'up.yaml', '--execute'];
       const cut = await run([...upgrade, '--time-limit', '8s']);
       assert.equal(cut.exit.code, 8, JSON.stringify(cut));
@@ -122,7 +146,10 @@ describe('live: a rolling restart', function () {
       assert.match((await run(['member', 'list', ...cluster])).error?.message ?? '', /^not-authorized/);
       const { data } = await run<MemberList>(['member', 'list', ...cluster], env);
       const to = data.members[0]?.version ?? '';
-      await run(['upgrade', 'plan', '--to', to, ...cluster, '--hook-restart', agent.hook(), '-o', 'up.yaml'], env);
+      await run(
+        ['upgrade', 'plan', '--soak', '0s', '--to', to, ...cluster, '--hook-restart', agent.hook(), '-o', 'up.yaml'],
+        env,
+      );
 
       // Nobody is stopped while a server has left, and it gets its vote back some time after it has returned.
       const gone = data.members.find(({ isLeader }) => !isLeader)?.name ?? '';

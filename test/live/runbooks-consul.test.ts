@@ -69,7 +69,19 @@ describe('live: runbooks of Consul, killed in every step and resumed', function 
     await tool('kv', 'put', 'kept', 'yes', ...cluster);
     agent = await RestartAgent.start((name) => trio.restart(placeOf(name), binary));
     const to = /v(\d+\.\d+\.\d+)/.exec(execFileSync(binary, ['version'], { encoding: 'utf8' }))?.[1] ?? '';
-    await tool('upgrade', 'plan', '--to', to, ...cluster, '--hook-restart', agent.hook(), '-o', 'up.yaml');
+    await tool(
+      'upgrade',
+      'plan',
+      '--soak',
+      '0s',
+      '--to',
+      to,
+      ...cluster,
+      '--hook-restart',
+      agent.hook(),
+      '-o',
+      'up.yaml',
+    );
     await tool('runbook', 'render', 'up.yaml', '-o', 'upgrade.yaml');
     await run('upgrade.yaml');
     assert.deepEqual(agent.restarts.toSorted(), ['s1', 's2', 's3']);

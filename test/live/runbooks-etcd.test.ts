@@ -86,7 +86,7 @@ describe('live: runbooks of etcd, killed in every step and resumed', function ()
       await trio.run(name, '3.5', { awaitLeader: false });
     });
     const to = ['--to', '3.5.16', '--hook-restart', agent.hook()];
-    await toolIn(root, 'upgrade', 'plan', ...to, ...cluster, '-o', 'up.yaml');
+    await toolIn(root, 'upgrade', 'plan', '--soak', '0s', ...to, ...cluster, '-o', 'up.yaml');
     await toolIn(root, 'runbook', 'render', 'up.yaml', '-o', 'upgrade.yaml');
     await runKilled(file('upgrade.yaml'));
     assert.deepEqual(agent.restarts.toSorted(), ['n1', 'n2', 'n3']);

@@ -72,7 +72,21 @@ for (const product of ['nomad', 'vault'] as const)
     it('an upgrade', async () => {
       const { cluster, hook } = await start(older);
       const to = /v(\d+\.\d+\.\d+)/.exec(execFileSync(binary, ['version'], { encoding: 'utf8' }))?.[1] ?? '';
-      await tool('upgrade', 'plan', '--to', to, ...cluster, '--hook-restart', hook, '-o', 'up.yaml');
+      const lock = product === 'vault' ? ['--override', 'no-lock'] : [];
+      await tool(
+        'upgrade',
+        'plan',
+        '--to',
+        to,
+        '--soak',
+        '0s',
+        ...lock,
+        ...cluster,
+        '--hook-restart',
+        hook,
+        '-o',
+        'up.yaml',
+      );
       await renderAndRun(['up.yaml']);
       const { members } = await assertVoters(cluster, [0, 1, 2], 3);
       assert.deepEqual(

@@ -43,7 +43,7 @@ describe('live: runbooks of the embedded engine, killed in every step and resume
     const hook =
       'echo $RAFT_INSPECTOR_MEMBER >>restarts; raft-inspector lab kill $RAFT_INSPECTOR_MEMBER && raft-inspector lab start $RAFT_INSPECTOR_MEMBER';
     const to = ['--to', members[0]?.version ?? '', '--hook-restart', hook];
-    await tool('upgrade', 'plan', ...to, '--lab', 'lab', '-o', 'up.yaml');
+    await tool('upgrade', 'plan', '--soak', '0s', ...to, '--lab', 'lab', '-o', 'up.yaml');
     await tool('runbook', 'render', 'up.yaml', '-o', 'restart.yaml');
     await run('restart.yaml');
     const restarts = fs.readFileSync(path.join(root, 'restarts'), 'utf8').trim().split('\n');

@@ -29,6 +29,7 @@ describe("live: a drill on the operator's own Nomad and Vault", function () {
       const { envelope, code } = await cli<DrillRecord>(
         ...['drill', 'run', 'leader-stop', ...words, '--hook-stop', agent.hook('stop')],
         ...['--hook-start', agent.hook('start'), '--confirm', list.data.clusterId],
+        ...(product === 'vault' ? ['--override', 'no-lock'] : []),
         ...['--history', path.join(root, product), '--out', path.join(root, `${product}-out`), '--json'],
       );
       const { data } = envelope;

@@ -53,7 +53,7 @@ describe("live: a drill on the operator's own Vault", function () {
 
     const { stdout, stderr } = await drills.cli([
       ...['drill', 'run', 'drill.yaml', '--endpoint', vault.endpoints.join(','), '--confirm', String(clusterId)],
-      ...['--hook-stop', hook('stop'), '--hook-start', hook('start'), '--json'],
+      ...['--hook-stop', hook('stop'), '--hook-start', hook('start'), '--override', 'no-lock', '--json'],
     ]);
     const { data, exit } = JSON.parse(stdout) as Envelope<DrillRecord>;
     assert.deepEqual([exit.code, data?.problem], [0, null], stderr);

@@ -113,7 +113,9 @@ async function halfUpgraded(stage: Scene): Promise<void> {
   operator.trouble = null;
   const agent = await RestartAgent.start((name) => cluster.restart(cluster.names.indexOf(name)));
   try {
-    operator.planFlags = ['--hook-restart', agent.hook()];
+    operator.planFlags = ['--hook-restart', agent.hook(), '--soak', '0s'];
+    // Only its hosts can lock a Vault.
+    if (cluster.variable === 'VAULT_TOKEN') operator.planFlags = [...operator.planFlags, '--override', 'no-lock'];
     await operator.follow(await operator.expect('upgrade plan', truth), healthy(stage), { executes: true });
     assert.deepEqual(agent.restarts.toSorted(), cluster.names.toSpliced(first, 1));
   } finally {

@@ -57,7 +57,7 @@ export function whileLocked<T>(
   {
     isOwn,
     ...request
-  }: Pick<ChangeRequest, 'command' | 'kind' | 'lock' | 'run' | 'progress'> & { readonly isOwn?: IsOwn },
+  }: Pick<ChangeRequest, 'command' | 'kind' | 'lock' | 'needsLock' | 'run' | 'progress'> & { readonly isOwn?: IsOwn },
   work: (locked: LockedCluster) => Promise<T>,
 ): Promise<T> {
   const { cluster, connection, hosts } = opened;

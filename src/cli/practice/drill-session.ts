@@ -2,7 +2,14 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { Flags } from '@oclif/core';
 import { DeclinedError, EXIT, UnreachableError } from '../../engine/errors.ts';
-import { command, type Command, commandText, formatCommand, shellCommand } from '../../engine/model/command.ts';
+import {
+  command,
+  type Command,
+  commandText,
+  formatCommand,
+  shellCommand,
+  type ToolCommand,
+} from '../../engine/model/command.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { showList, showDuration } from '../../engine/model/measure-words.ts';
@@ -55,7 +62,8 @@ interface DrillRequest {
   /** Set if it runs there through the cluster's hosts. */
   readonly hosts: HostDrillRequest | null;
   /** The command that repeats this run. */
-  readonly again: Command;
+  readonly again: ToolCommand;
+  readonly overrides: readonly string[];
   readonly tool: { readonly root: string; readonly version: string };
   readonly isQuiet: boolean;
   readonly timeoutMs: number | undefined;
@@ -120,7 +128,7 @@ export class DrillSession {
     const record = await (hosts !== null
       ? this.runOnHosts(source, run, hosts, again)
       : request.isStaging
-        ? onStagingCluster(source, run, { flags, command: formatCommand(again), isQuiet, onJournal })
+        ? onStagingCluster(source, run, { flags, again, overrides: request.overrides, isQuiet, onJournal })
         : run(source));
     return this.answer(record, history.keepRecord(flags.history, record), past, request);
   }

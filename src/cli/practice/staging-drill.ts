@@ -2,6 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { UsageError } from '../../engine/errors.ts';
 import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
+import { formatCommand, type ToolCommand } from '../../engine/model/command.ts';
+import { offerOverrides } from '../../engine/model/liftable-error.ts';
+import { checkLockable } from '../../engine/operations/change/claim.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { Scenario } from '../../engine/workflows/drill/scenario.ts';
 import type { DrillSource } from '../../engine/workflows/drill/source.ts';
@@ -38,7 +41,8 @@ export interface StagingFlags extends LiveFlagValues {
 interface StagingRequest {
   readonly flags: StagingFlags;
   /** The command that repeats this run. */
-  readonly command: string;
+  readonly again: ToolCommand;
+  readonly overrides: readonly string[];
   readonly isQuiet: boolean;
   /** Receives the journal before any member is stopped. */
   readonly onJournal: (journal: DrillJournal) => void;
@@ -93,10 +97,13 @@ async function planAndRun<T>(
   const seed = source.file.seed ?? newSeed();
   const plan = planDrill(cluster.kind, list, scenario, { load: source.file.load, runId, seed });
   const needs = { runId, writesKeys: plan.prefix !== null, checks: source.file.checks };
+  const needsLock = !request.overrides.includes('no-lock');
   const found = await runChecks([
+    async () => (needsLock && opened.hosts === null ? checkLockable(cluster) : undefined),
     () => forecastHooks(hooks),
     () => forecastCluster(cluster, { ...needs, unsealer: { by: 'hook' } }),
   ]);
+  offerOverrides(found.obstacles, request.again, request.overrides);
   const forecast = reportForecast(found);
   const details = { hooks, endpoints, members: list.members.length, seconds: estimateSeconds(plan, source.file.load) };
   if (!request.isQuiet)
@@ -114,18 +121,21 @@ async function planAndRun<T>(
   return whileLocked(
     opened,
     list,
-    { command: 'drill run', kind: 'drill', lock: 'optional', run: runId },
+    { command: 'drill run', kind: 'drill', lock: 'optional', needsLock, run: runId },
     async ({ change, records }) => {
       const record = change.record(records, describeDrill(runId, scenario.name, list));
       const control = new DrillHooks({ cluster, list, endpoints, hooks, onStop }, journal, change.gate);
       const rows = control.describeMembers();
       const connect = () => Promise.resolve(opened.reached);
-      const commands = { command: request.command, recoverCommand: null };
+      const commands = { command: formatCommand(request.again), recoverCommand: null };
       const own = { control, plan, runId, list, rows, endpoints, connect, ...commands };
       const run = (staging: OwnCluster): Promise<T> => work({ ...source, file: { ...source.file, seed } }, staging);
       return withOwnCluster(own, openRoutes, run).finally(() => record.end(journal.unfinished() !== null));
     },
-  );
+  ).catch((error: unknown) => {
+    offerOverrides([error], request.again, request.overrides);
+    throw error;
+  });
 }
 
 function requireHooks({ 'hook-stop': hookStop = '', 'hook-start': hookStart = '' }: StagingFlags): Hooks {

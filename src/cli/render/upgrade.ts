@@ -2,6 +2,7 @@ import type { Finding } from '../../engine/model/finding.ts';
 import { showList, showDuration, showMoment, showSize, counted } from '../../engine/model/measure-words.ts';
 import { describeStopped } from '../../engine/operations/restart/stopped-servers.ts';
 import type { Preflight } from '../../engine/live/upgrade-rules.ts';
+import { describeSoak } from '../../engine/workflows/upgrade/soak.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { obstacleLines } from './obstacles.ts';
@@ -137,10 +138,11 @@ function describeStanding(
   return [hasStopped ? 'STOPPED' : showState(report), `${describeVersionChange(plan)}: ${count}${gap}`];
 }
 
-function describeTurn({ hookPrepare, checkCommands = [], soakMs = 0 }: UpgradePlan) {
+function describeTurn(plan: UpgradePlan) {
+  const { hookPrepare, checkCommands = [] } = plan;
   return [
     ['prepare', hookPrepare ?? null],
-    ['soak', soakMs === 0 ? null : `${showDuration(soakMs)} for each member`],
+    ['soak', describeSoak(plan)],
     ...checkCommands.map((check) => ['check', check] as const),
   ] as const;
 }
@@ -167,7 +169,7 @@ function describeSnapshot(plan: UpgradePlan, snapshot: UpgradePlan['snapshot'], 
   if (snapshot === null)
     return hasHosts
       ? 'taken before the first stop, and kept on a host'
-      : 'none recorded: take one before you begin, and plan with --snapshot <file>';
+      : 'none recorded: take one before you begin, and give it as --snapshot <file>';
   const verb = snapshot.fileTime === undefined ? 'taken' : 'age not recorded, file written';
   const taken = snapshot.takenAt === null ? ', age not known' : `, ${verb} ${snapshot.takenAt}`;
   const kept = snapshot.file === plan.snapshot?.file ? '' : ', not encrypted, kept until you remove it';

@@ -22,7 +22,9 @@ export const hookFlags = {
 export const turnFlags = {
   ...hookFlags,
   check: textsFlag('<command>', 'Your own check after each member: a shell command that exits 0 on success'),
-  soak: durationFlag({ summary: 'How long each member has to run without a restart before the next one follows' }),
+  soak: durationFlag({
+    summary: 'How long to watch each member (default: the first one for 2m, or for 15s in a rolling restart)',
+  }),
 };
 
 export const snapshotFlags = {

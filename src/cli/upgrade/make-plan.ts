@@ -41,7 +41,7 @@ export async function makePlan(
       connection,
       failed: findEarlierFaults(records, list, []).flatMap(({ member }) => member ?? []),
       settings: hosts === null ? undefined : settingsOf(hosts.servers),
-      hasHook: (flags['hook-prepare'] ?? flags['hook-restart']) !== undefined,
+      isPrepared: flags['hook-prepare'] !== undefined,
     }),
     await checkRights(cluster, list, timeoutMs),
     await compareData(cluster, list, timeoutMs),

@@ -4,9 +4,10 @@ import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/err
 import { findTrouble } from '../../engine/live/cluster-checks.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
-import { type Command, command } from '../../engine/model/command.ts';
+import { type Command, command, type ToolCommand } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { CLEAR_FORECAST, type Forecast, mergeForecasts } from '../../engine/model/forecast.ts';
+import { offerOverrides } from '../../engine/model/liftable-error.ts';
 import { asSentence, counted, showDuration } from '../../engine/model/measure-words.ts';
 import { removeLeftKeys, runName } from '../../engine/operations/change/claim.ts';
 import { type Gate, isLockRefusal } from '../../engine/operations/change/gate.ts';
@@ -48,6 +49,7 @@ import { upgradeReportLines, withPodNames } from '../render/upgrade.ts';
 import { isOver, upgradeAnswer } from './answer.ts';
 import { type FoundUpgrade, keepPlan } from './find-upgrade.ts';
 import type { restartFlags } from './flags.ts';
+import { supplySnapshot } from './own-snapshot.ts';
 
 const SETTLE_MS = 3 * 60_000;
 const HOOK_MS = 10 * 60_000;
@@ -71,7 +73,7 @@ export interface UpgradeRequest extends FoundUpgrade {
   /** A further reason why the operator has to confirm it. */
   readonly doubt?: string | null;
   /** The command that repeats this run, and the one that continues after it. */
-  readonly describe: (needsConfirmation: boolean) => { readonly again: Command; readonly onward: Command };
+  readonly describe: (needsConfirmation: boolean) => { readonly again: ToolCommand; readonly onward: Command };
   /** The preview of the rollback, for a run that stops. */
   readonly back?: Command;
   /** Is called once the operator has agreed, and nothing is seen to be in the way. */
@@ -105,10 +107,14 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
     const consent = await consentTo({ ...flags, clusterId: plan.clusterId, isLab, severe, preview });
     if (consent === 'preview') {
       const isOwn = ({ id }: { readonly id: string }): boolean => [plan.planId, plan.rollBack?.planId].includes(id);
-      return withChanges(await previewUpgrade(prepared, severe), await findChanges(opened, list, isOwn));
+      return withChanges(
+        await previewUpgrade(prepared, severe, this.globals.override),
+        await findChanges(opened, list, isOwn),
+      );
     }
     if (request.begin !== undefined) {
       const [obstacle] = isOver(shown) ? [] : (await forecastOf(prepared)).obstacles;
+      offerOverrides([obstacle], prepared.again, this.globals.override);
       if (obstacle !== undefined) throw obstacle;
       await request.begin();
     }
@@ -136,6 +142,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
       });
     } catch (error) {
       if (!(error instanceof InspectorError)) throw error;
+      offerOverrides([error], again, this.globals.override);
       return answerFailure(request, journal, error, { ...found(), changed: hasChanged() });
     }
     const after = await readMembersAtEnd(cluster, REAL_CLOCK);
@@ -159,6 +166,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
       command: intent.command ?? 'upgrade run',
       kind: 'upgrade',
       lock: means.services === undefined ? 'optional' : 'required',
+      needsLock: !isOver(shown) && !plan.overrides.includes('no-lock'),
       run: runName(planId, journal.place),
       progress: (text: string) => this.progress(0, 0, text),
       isOwn: ({ id }: { readonly id: string }) => id === planId,
@@ -285,7 +293,9 @@ async function answerFailure(
   const isTouched = has('restart') || hasFault || (has('prepare') && !(error instanceof RefusedError));
   const ways = [again, ...(back === undefined ? [] : [back])];
   if (!isTouched || (isLockRefusal(error) && found.changed !== true)) {
-    const next = has('prepare') && !isLockRefusal(error) ? [...error.next, ...ways] : error.next;
+    const next =
+      supplySnapshot([error], again, plan.to, opened.connection) ??
+      (has('prepare') && !isLockRefusal(error) ? [...error.next, ...ways] : error.next);
     throw found.forecast === undefined ? error : withPartialResult(error, { data: { ...shown, ...found }, next });
   }
   const report = await reportAftermath(opened.cluster, plan, { before: list, journal, services: means.services });
@@ -307,7 +317,11 @@ function forecastOf({ file, isNamed, plan, opened, list, events, means, extent }
 }
 
 /** A preview may come before the new version is installed, so an obstacle does not change its exit code. */
-async function previewUpgrade(request: Prepared, severe: string | null): Promise<Answer<UpgradeReport>> {
+async function previewUpgrade(
+  request: Prepared,
+  severe: string | null,
+  overrides: readonly string[],
+): Promise<Answer<UpgradeReport>> {
   const { file, isNamed, plan, opened, list, shown, again } = request;
   const hasHosts = opened.hosts !== null;
   const isDue = request.begin !== undefined || listUnrestored(plan, request.events).length > 0;
@@ -318,7 +332,9 @@ async function previewUpgrade(request: Prepared, severe: string | null): Promise
     () => forecastOf(request),
   ]);
   for (const obstacle of forecast.obstacles) withClusterNamed(obstacle, opened.connection);
-  const answer = upgradeAnswer({ ...shown, forecast: reportForecast(forecast) }, plan, list, [again], { hasHosts });
+  offerOverrides(forecast.obstacles, again, overrides);
+  const next = supplySnapshot(forecast.obstacles, again, plan.to, opened.connection) ?? [again];
+  const answer = upgradeAnswer({ ...shown, forecast: reportForecast(forecast) }, plan, list, next, { hasHosts });
   const refusals = forecast.obstacles
     .filter((obstacle) => obstacle instanceof RefusedError)
     .map(({ rule, reason, hint }) => finding(rule, 'warn', reason, { fix: hint }));

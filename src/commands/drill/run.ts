@@ -129,13 +129,15 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
     const opened = await hostsOf(flags);
     const scenario = args.scenario ?? 'failover';
     const { quiet: isQuiet, timeout: timeoutMs } = this.globals;
-    const request = { scenario, flags, isStaging, tool: this.config, isQuiet, timeoutMs };
+    const overrides = [...this.checkOverrides(OVERRIDES['drill run'])];
+    const request = { scenario, flags, isStaging, overrides, tool: this.config, isQuiet, timeoutMs };
     const given = { ...withJoinedLists(flags), execute: false, confirm: undefined };
     const unseal = { 'unseal-command': hiddenCommand(flags['unseal-command']) };
     const shown = command('drill run', [args.scenario], { ...givenFlags(DrillRun.flags, given), ...unseal });
     const again = command('drill run', [args.scenario], {
       ...givenFlags(DrillRun.flags, { ...given, output: undefined, execute: flags.execute }),
       ...unseal,
+      override: overrides,
     });
     if (opened === null) return this.session.run({ ...request, again, hosts: null });
     try {

@@ -1,19 +1,22 @@
 import { Flags } from '@oclif/core';
 import { recordsOf } from '../../cli/cluster/changes.ts';
 import { liveFlags, readCluster } from '../../cli/cluster/live-command.ts';
-import { outputFlag } from '../../cli/flags/common.ts';
+import { givenFlags, outputFlag } from '../../cli/flags/common.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
-import { parseTo, snapshotFlags, toFlag, turnFlags } from '../../cli/upgrade/flags.ts';
+import { hookFlags, parseTo, repeatChecks, snapshotFlags, toFlag, turnFlags } from '../../cli/upgrade/flags.ts';
 import { makePlan } from '../../cli/upgrade/make-plan.ts';
-import { writeUpgradePlan } from '../../cli/upgrade/plan-file.ts';
+import { typedConnection, writeUpgradePlan } from '../../cli/upgrade/plan-file.ts';
+import { saveBefore } from '../../cli/upgrade/own-snapshot.ts';
 import { listAfterElection } from '../../engine/cluster/election.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
 import { toleranceOf } from '../../engine/live/member-list.ts';
 import type { CheckLine } from '../../engine/model/check-line.ts';
 import { command } from '../../engine/model/command.ts';
+import { offerOverrides } from '../../engine/model/liftable-error.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
+import { needsSnapshot } from '../../engine/workflows/upgrade/forecast-upgrade.ts';
 import { warnOfRollout } from '../../engine/workflows/upgrade/rollout.ts';
 import { type UpgradePlan as Plan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 
@@ -43,8 +46,8 @@ cluster. The plan records its size and hash. You need the snapshot to roll back 
 
 Refusals (exit 4): version-skipped, version-older, auth-on, root-needed, no-leader, member-down, alarm, snapshot-unfit.
 docs/refusals.md explains each rule. --override accepts patch-too-old, bad-release, state-differs, v2-data, flag-removed,
-upgrade-migration, precondition-unmet, trial-failed and client-address, and version-skipped for a release that is newer
-than this tool. If an endpoint could not be read, the plan is written without it and the command exits 11.`;
+upgrade-migration, precondition-unmet, trial-failed, client-address, no-snapshot and no-lock, and version-skipped for a
+release that is newer than this tool. If an endpoint could not be read, the plan is written without it and the command exits 11.`;
   static override examples = [
     '--to 3.5.16 --host etcd-1,etcd-2,etcd-3',
     '--to 1.18.5 --statefulset vault/vault',
@@ -74,21 +77,35 @@ than this tool. If an endpoint could not be read, the plan is written without it
       const to = wantedVersion(list, asked);
       const records = await recordsOf(opened, list);
       const request = { to, flags, overrides, records, tool: this.config.version, timeoutMs };
-      const { plan, checks, findings } = await makePlan(opened, list, request);
+      const { plan, checks, findings } = await makePlan(opened, list, request).catch((error: unknown) => {
+        const typed = {
+          to: flags.to,
+          ...repeatChecks(flags),
+          ...givenFlags(hookFlags, flags),
+          ...typedConnection(flags),
+        };
+        offerOverrides(
+          [error],
+          command('upgrade plan', [], { ...typed, snapshot: flags.snapshot, output: flags.output }),
+          overrides,
+        );
+        throw error;
+      });
       const rollout = await warnOfRollout(plan, hosts?.servers ?? []);
       await writeUpgradePlan(file, plan);
+      const saving = hosts === null && needsSnapshot(plan, []) ? saveBefore(to, connection) : null;
       return {
         data: { ...plan, file, checks },
         findings: [...findings, ...rollout.findings],
         exits: list.unreadEndpoints !== undefined ? [EXIT.unverifiable] : [],
         next: [
-          ...(plan.snapshot === null && plan.from !== plan.to && hosts === null
-            ? [command('snapshot save', [], { o: `before-${to}.snap`, ...connection })]
-            : []),
+          ...(saving === null ? [] : [saving.save]),
           ...rollout.next,
-          command('upgrade run', [file]),
+          command('upgrade run', [file], { snapshot: saving?.file }),
           // With fewer voters every restart is an outage, and the preview prints the command that confirms it.
-          ...(toleranceOf(list.members).voters < 3 ? [] : [command('upgrade run', [file], { execute: true })]),
+          ...(toleranceOf(list.members).voters < 3
+            ? []
+            : [command('upgrade run', [file], { execute: true, snapshot: saving?.file })]),
         ],
         screen: (style) => upgradePlanLines(plan, { checks }, style, rollout.findings),
       };

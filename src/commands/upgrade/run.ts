@@ -1,3 +1,4 @@
+import path from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
 import { recordsOf } from '../../cli/cluster/changes.ts';
 import { liveFlags, type OpenedCluster, withCluster } from '../../cli/cluster/live-command.ts';
@@ -26,6 +27,7 @@ import {
   upgradePlanArg,
   withTurnFlags,
 } from '../../cli/upgrade/flags.ts';
+import { snapshotOfPlan } from '../../cli/upgrade/given-snapshot.ts';
 import { makePlan } from '../../cli/upgrade/make-plan.ts';
 import { refuseOtherCluster, typedConnection } from '../../cli/upgrade/plan-file.ts';
 import { UpgradeCommand } from '../../cli/upgrade/upgrade-command.ts';
@@ -34,13 +36,14 @@ import { RefusedError, UsageError } from '../../engine/errors.ts';
 import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
+import { offerOverrides } from '../../engine/model/liftable-error.ts';
 import { showList } from '../../engine/model/measure-words.ts';
 import type { Records } from '../../engine/operations/change/records.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { hasMembersOf, leadsTo, withScope } from '../../engine/workflows/upgrade/plan-scope.ts';
-import { findFault, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
-import { wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { findFault, snapshotOf, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import { type UpgradePlan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import {
   findEarlierFaults,
   findEarlierHistory,
@@ -78,12 +81,13 @@ that upgrade plan wrote, it follows that plan. Without --execute, it shows every
 
 Before the first stop, it checks the conditions of the new release, lets the installed program check the real settings,
 and keeps a snapshot on a host. A member is stopped only after all others have been healthy for a few seconds. The next
-one follows when it runs the new version, has caught up, takes clients at its address, has run for --soak, and has passed
---check. The old leader is restarted last. A member that restarts by itself stops the run.
+one follows when it runs the new version, has caught up, takes clients at its address, and has passed --check. The first
+member is also watched for two minutes, or for 15 seconds in a rolling restart. --soak sets that time for every member.
+The old leader is restarted last. A member that restarts by itself stops the run.
 
 With hosts, each member is restarted through its service. Install the new version first, or let --hook-prepare do that.
-Without hosts, give --hook-restart, or restart each member when the run asks for it. A restart that cannot be observed
-ends as UNVERIFIED (exit 11).
+Without hosts, give --snapshot, and either give --hook-restart or restart each member when the run asks for it. Only its
+hosts can lock a Vault. A restart that cannot be observed ends as UNVERIFIED (exit 11).
 
 --timeout is how long to wait, at each member, for the cluster to become healthy (default 3m). --time-limit limits the
 whole command.
@@ -92,7 +96,7 @@ After an interruption or an error (exit 8), run the same command again, or go ba
 fewer than three voters, every restart is an outage, so you must confirm with the cluster id.`;
   static override examples = [
     '--to 3.5.30 --host etcd-1,etcd-2,etcd-3',
-    '--to 3.5.30 --host etcd-1,etcd-2,etcd-3 --hook-prepare ./install.sh --soak 2m --execute',
+    '--to 3.5.30 --host etcd-1,etcd-2,etcd-3 --hook-prepare ./install.sh --execute',
     'upgrade-3.5.16.yaml --execute --step',
   ];
   static override commonFlags = ['to', 'host', 'hook-prepare', 'check', 'soak', 'execute'];
@@ -105,9 +109,8 @@ fewer than three voters, every restart is an outage, so you must confirm with th
     const overrides = [...this.checkOverrides(OVERRIDES['upgrade run'])];
     if (flags.to !== undefined && args.plan !== undefined)
       throw new UsageError(`--to cannot be combined with the plan ${args.plan}`, 'Leave out one of them');
-    const ofPlan = (['snapshot', 'output'] as const).find((name) => flags[name] !== undefined);
-    if (flags.to === undefined && ofPlan !== undefined)
-      throw new UsageError(`--${ofPlan} needs --to`, `Or give it to ${commandText('upgrade plan')}`);
+    if (flags.to === undefined && flags.output !== undefined)
+      throw new UsageError('--output needs --to', `Or give it to ${commandText('upgrade plan')}`);
     if (flags.to !== undefined) {
       const to = parseTo(flags.to);
       return withCluster(flags, (opened) => this.reach(to, opened, flags, overrides));
@@ -156,20 +159,31 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       records,
       tool: this.config.version,
       timeoutMs,
+    }).catch((error: unknown) => {
+      const again = withFlags(this.repeat(undefined, flags), {
+        execute: flags.execute,
+        confirm: flags.confirm,
+        members: flags.members,
+      });
+      offerOverrides([error], again, overrides);
+      throw error;
     });
     for (const { message } of findings) showWarning(message);
     return this.follow(placed(withoutFile(withScope(plan, due, isSame ? recorded.plan : null))), seen, flags);
   }
 
-  private follow(
-    found: FoundUpgrade,
+  private async follow(
+    planned: FoundUpgrade,
     seen: { readonly opened: OpenedCluster; readonly list: MemberList; readonly records: Records },
     flags: RunFlags,
   ): Promise<Answer<UpgradeReport>> {
-    const { plan, isNamed } = found;
+    const { isNamed } = planned;
     const { opened, list, records } = seen;
-    refuseOtherCluster(plan, list, opened.cluster);
-    const events = readEvents(found, records, isNamed);
+    refuseOtherCluster(planned.plan, list, opened.cluster);
+    const events = readEvents(planned, records, isNamed);
+    const given = await this.readSnapshot(planned.plan, events, seen, flags);
+    const plan = { ...planned.plan, snapshot: given ?? (planned.plan.snapshot && snapshotOf(planned.plan, events)) };
+    const found = { ...planned, plan };
     const { state } = upgradeReport(plan, list, events);
     if (state === 'aborted')
       throw new RefusedError(
@@ -185,29 +199,57 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       ...seen,
       events,
       mayBeginAgain: isNamed,
-      inherit: (now, own) =>
-        now.found.upgrade?.id === plan.planId && own.length > 0
+      inherit: (now, own) => [
+        ...(now.found.upgrade?.id === plan.planId && own.length > 0
           ? []
-          : [...findEarlierHistory(now, list, plan, own), ...findEarlierFaults(now, list, own)],
+          : [...findEarlierHistory(now, list, plan, own), ...findEarlierFaults(now, list, own)]),
+        ...(given === null ? [] : [{ event: 'snapshot', snapshot: given } as const]),
+      ],
       flags,
       extent: { oneStep: flags.step === true, mostMembers: flags.members, skipsRehearsal: flags['skip-rehearsal'] },
       describe: (needsConfirmation) => {
-        const onward = command('upgrade run', [file], {
-          to: flags.to,
-          ...executeFlags(plan.clusterId, needsConfirmation),
-          step: flags.step,
-          ...repeatChecks(flags),
-          ...repeated,
-          snapshot: flags.snapshot,
-          output: flags.output,
-          'skip-rehearsal': flags['skip-rehearsal'],
-          override: this.globals.override,
-        });
+        const onward = withFlags(this.repeat(file, flags), executeFlags(plan.clusterId, needsConfirmation));
         return { onward, again: withFlags(onward, { members: flags.members }) };
       },
       ...(plan.rollBack === undefined && {
-        back: command('upgrade abort', [file], { 'roll-back': true, ...repeated }),
+        back: command('upgrade abort', [file], {
+          'roll-back': true,
+          ...repeated,
+          override: this.globals.override.filter((rule) => rule === 'no-lock'),
+        }),
       }),
+    });
+  }
+
+  /** Verifies a `--snapshot` that the plan lacks. Once a member has been stopped, the earlier one stays the way back. */
+  private async readSnapshot(
+    plan: UpgradePlan,
+    events: readonly UpgradeEvent[],
+    { opened: { cluster }, list }: { readonly opened: OpenedCluster; readonly list: MemberList },
+    { snapshot: file, 'require-recorded-age': requiresAge }: RunFlags,
+  ): Promise<UpgradePlan['snapshot']> {
+    const isNew = file !== undefined && path.resolve(file) !== plan.snapshot?.file;
+    if (!isNew || events.some(({ event }) => event === 'restart')) return null;
+    const timeoutMs = this.globals.timeout ?? PLAN_MS;
+    const { snapshot, findings } = await snapshotOfPlan(file, { cluster, list, timeoutMs }, requiresAge);
+    for (const { message } of findings) showWarning(message);
+    return snapshot;
+  }
+
+  /** This command, without the flags that execute it. */
+  private repeat(file: string | undefined, flags: RunFlags) {
+    return command('upgrade run', [file], {
+      to: flags.to,
+      execute: undefined,
+      confirm: undefined,
+      step: flags.step,
+      ...repeatChecks(flags),
+      ...typedConnection(flags),
+      ...repeatRestartFlags(flags),
+      snapshot: flags.snapshot,
+      output: flags.output,
+      'skip-rehearsal': flags['skip-rehearsal'],
+      override: this.globals.override,
     });
   }
 }

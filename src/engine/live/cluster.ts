@@ -185,6 +185,15 @@ export interface DrillKeyStore {
   delete(key: Uint8Array, options: CallOptions): Promise<unknown>;
 }
 
+/** The calls that keep the lock of a cluster in one key. */
+export interface LockStore {
+  get(key: Uint8Array, options: ReadOptions): Promise<Pick<KvRead, 'found'>>;
+  cas: KvAccess['cas'];
+  delete(key: Uint8Array, options: CallOptions): Promise<unknown>;
+  /** The product's own command that deletes a key. Absent if `kv delete` does. */
+  describeDeletion?(key: string): string;
+}
+
 export interface ReplicaComparison {
   /** `what` is a plural noun, such as `keys`. */
   readonly differing: readonly { readonly endpoint: string; readonly what: string }[];
@@ -265,6 +274,8 @@ export interface LiveCluster {
   kv(): KvAccess;
   /** Where a drill writes on a cluster that has no `kv`. */
   drillKeyStore?(): DrillKeyStore;
+  /** Where the lock is kept on a cluster that has no `kv`. Null if it is kept there. */
+  lockStore?(): LockStore | null;
   close(): Promise<void>;
 }
 

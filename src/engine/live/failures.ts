@@ -14,6 +14,9 @@ export class RateLimitedError extends UnreachableError {}
 /** The server is up, and cannot answer because it reaches no leader. */
 export class NoLeaderError extends UnreachableError {}
 
+/** The cluster serves, but its keys cannot be used now, as while Nomad lacks the key that encrypts its variables. */
+export class KeysUnavailableError extends UnreachableError {}
+
 export function isDenied(error: unknown): error is RefusedError {
   return error instanceof RefusedError && error.rule === 'not-authorized';
 }

@@ -79,6 +79,8 @@ export interface UpgradeRules {
   /** @param worksAs The version at which the cluster still operates, or null if that is unknown. */
   wayToReturn(step: VersionStep, worksAs: string | null): WayToReturn;
   readonly conditions: readonly Condition[];
+  /** Finds the flags of a server's next start that the new version does not have. */
+  checkFlags?(step: VersionStep, host: string, flags: readonly string[]): Obstacle[];
   /** Further checks of a cluster that has a leader, or null if the product needs none. */
   readonly checkCluster: ((upgraded: UpgradedCluster) => Promise<Preflight>) | null;
 }

@@ -26,7 +26,7 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
     });
 
     /** Consul gets new settings in the same version, which takes a plan. */
-    async function upgradeLine(more = ''): Promise<string> {
+    async function upgradeLine(more = '--soak 0s'): Promise<string> {
       const to = await versionIn(bed(), 'new');
       const turn = `--to ${to} --hook-prepare ./install.sh --check ./smoke-test.sh ${more}`;
       // Nomad may take in a server that has returned at once only at its next reconciliation, which comes every minute.
@@ -55,7 +55,8 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
     for (const flaw of FLAWS)
       it(`stops a release that ${flaw}, and takes it back`, async () => {
         await planFlaw(bed(), flaw);
-        const line = await upgradeLine(flaw === 'crashes later' ? '--soak 20s' : '');
+        // The default soak has to outlast the crash.
+        const line = await upgradeLine(flaw === 'crashes later' ? '' : undefined);
         const before = await listPids(bed());
         let stopped!: Typed;
         const written = await whileWriting(bed(), async () => {

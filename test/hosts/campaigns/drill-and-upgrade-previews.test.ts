@@ -17,7 +17,7 @@ function pids(bed: Bed, unit = 'etcd'): Promise<string[]> {
 async function planRestart(bed: Bed, file: string): Promise<string[]> {
   const listed = await bed.cli(['member', 'list', ...bed.hostFlags(), '--json']);
   const to = envelopeOf<{ members: { version: string }[] }>(listed).data.members[0]?.version ?? '';
-  const planned = await bed.cli(['upgrade', 'plan', '--to', to, '-o', file, ...bed.hostFlags()]);
+  const planned = await bed.cli(['upgrade', 'plan', '--soak', '0s', '--to', to, '-o', file, ...bed.hostFlags()]);
   assert.equal(planned.code, 0, planned.stderr);
   return ['upgrade', 'run', file];
 }

@@ -71,7 +71,7 @@ for (const name of ['k3s', 'rke2'] as const)
       const { data } = await ask(bed(), 'recover run');
       const member = data.hosts[1]?.member ?? '';
       const execute = `--execute --confirm ${data.confirm}`;
-      const plan = await ask(bed(), 'upgrade plan --to 3.5.16 --output restart.yaml');
+      const plan = await ask(bed(), 'upgrade plan --soak 0s --to 3.5.16 --output restart.yaml');
       assert.equal(plan.code, 0, plan.said);
       const started = () => Promise.all(bed().members.map((n) => bed().root(n, 'pgrep "^(etcd|k3s)"')));
       const before = await started();

@@ -25,7 +25,7 @@ describe('hosts: routine work around upgrades of etcd', function () {
 
   it('ends with the output of a hook that fails or hangs, and leaves the cluster serving', async () => {
     const before = await listPids(bed());
-    const run = `upgrade run --to ${await versionIn(bed(), 'new')} --execute --restart-timeout 3s --hook-prepare`;
+    const run = `upgrade run --soak 0s --to ${await versionIn(bed(), 'new')} --execute --restart-timeout 3s --hook-prepare`;
     const failed = await tool(`${run} 'echo no such package; exit 100'`);
     assert.match(failed.problem, /ended with 100: no such package/, failed.said);
     const hung = await tool(`${run} 'echo waiting for the lock; sleep 8'`);
@@ -39,7 +39,7 @@ describe('hosts: routine work around upgrades of etcd', function () {
     const askWhenConnected = '-o PermitLocalCommand=yes -o "LocalCommand=touch reboot-%n"';
     const hook = `'ssh ${askWhenConnected} -o ServerAliveInterval=1 $RAFT_INSPECTOR_HOST sleep 600'`;
     const planned = await tool(
-      `upgrade plan --to ${await versionIn(bed(), 'old')} -o reboot.yaml --hook-restart ${hook}`,
+      `upgrade plan --soak 0s --to ${await versionIn(bed(), 'old')} -o reboot.yaml --hook-restart ${hook}`,
     );
     assert.equal(planned.code, 0, planned.said);
     const running = type(bed(), 'raft-inspector upgrade run reboot.yaml --execute');
@@ -131,7 +131,7 @@ describe('hosts: a patch of etcd whose check fails on the last member', function
     const [from, to] = [/\d+\.\d+\.\d+/.exec(await bed().root(1, 'etcd --version'))![0], await versionIn(bed(), 'new')];
     const old = (await bed().root(1, 'readlink /usr/bin/etcd')).trim();
     const hook = `--hook-prepare 'ssh $RAFT_INSPECTOR_HOST sudo ln -sfn $([ $RAFT_INSPECTOR_ROLL_BACK ] && echo ${old} || echo /opt/new/etcd) /usr/bin/etcd'`;
-    const run = `raft-inspector upgrade run --to ${to} ${typedFlags(bed())} ${hook} --check 'echo >>calls; [ $(wc -l <calls) -lt 3 ]' --execute`;
+    const run = `raft-inspector upgrade run --soak 0s --to ${to} ${typedFlags(bed())} ${hook} --check 'echo >>calls; [ $(wc -l <calls) -lt 3 ]' --execute`;
     const first = await type(bed(), run);
     assert.deepEqual([first.code, first.data.members.map(({ version }) => version)], [8, [to, to, to]], first.said);
     assert.equal((await type(bed(), `raft-inspector upgrade abort ${typedFlags(bed())} --execute`)).code, 0);
@@ -155,7 +155,7 @@ describe('hosts: routine work around upgrades of Vault', function () {
   it('refuses settings with which the new version does not start, before the first stop', async () => {
     await Promise.all(bed().members.map((n) => bed().root(n, 'sed -i /disable_mlock/d /etc/vault.d/vault.hcl')));
     const before = await listPids(bed());
-    const run = `raft-inspector upgrade run --to ${await versionIn(bed(), 'new')} ${typedFlags(bed())} --execute`;
+    const run = `raft-inspector upgrade run --soak 0s --to ${await versionIn(bed(), 'new')} ${typedFlags(bed())} --execute`;
     const listed = await type(bed(), run);
     assert.match(listed.problem, /^precondition-unmet.*disable_mlock/, listed.said);
     const tried = await type(bed(), `${run} --hook-prepare ./install.sh --override precondition-unmet`);
@@ -173,7 +173,7 @@ describe('hosts: routine work around upgrades of Vault', function () {
     const flags = `${bed().hostFlags().join(' ')} --hook-restart false`;
     const failed = await type(
       bed(),
-      `raft-inspector upgrade run --to ${await versionIn(bed(), 'new')} ${flags} --execute`,
+      `raft-inspector upgrade run --soak 0s --to ${await versionIn(bed(), 'new')} ${flags} --execute`,
     );
     assert.equal(failed.code, 8, failed.said);
     await previewAndExecute(
@@ -185,7 +185,7 @@ describe('hosts: routine work around upgrades of Vault', function () {
 
   it('renders a runbook that unseals each server', async () => {
     const { stdout, stderr } = await bed().laptop(
-      `set -e; raft-inspector upgrade plan --to ${await versionIn(bed(), 'old')} ${bed().hostFlags().join(' ')} -o plan.yaml
+      `set -e; raft-inspector upgrade plan --soak 0s --to ${await versionIn(bed(), 'old')} ${bed().hostFlags().join(' ')} -o plan.yaml
       raft-inspector runbook render plan.yaml
       raft-inspector runbook render plan.yaml -o steps.yaml --unseal-command 'vault operator unseal $(cat ~/unseal.key)'`,
     );

@@ -252,7 +252,7 @@ describe('an upgrade of OpenBao on three hosts', function () {
     const to = release(await bed.root(1, '/opt/next/bao version'));
     assert.ok(!(await readVersions()).includes(to), 'the older program has the same version');
     await run(bed, 'leader', 'stepdown', ...bed.hostFlags(), '--execute');
-    await run(bed, 'upgrade', 'plan', '--to', to, '-o', 'up.yaml', ...bed.hostFlags());
+    await run(bed, 'upgrade', 'plan', '--soak', '0s', '--to', to, '-o', 'up.yaml', ...bed.hostFlags());
     for (const n of bed.members) await bed.root(n, 'ln -sfn /opt/next/bao /usr/bin/bao');
     assert.match(await run(bed, 'upgrade', 'run', 'up.yaml', '--execute', ...UNSEAL), /DONE .* all 3 members/);
     await bed.waitHealthy();
@@ -300,7 +300,19 @@ for (const [from, to] of [
       const version = /\d+\.\d+\.\d+/.exec(await bed.root(1, '/opt/next/etcd --version'))![0];
       // Debian has no 3.5 that is as new as the upgrade guide asks for.
       const override = from === 'sid' ? ['--override', 'patch-too-old'] : [];
-      await run(bed, 'upgrade', 'plan', '--to', version, '-o', 'up.yaml', ...bed.hostFlags(), ...override);
+      await run(
+        bed,
+        'upgrade',
+        'plan',
+        '--soak',
+        '0s',
+        '--to',
+        version,
+        '-o',
+        'up.yaml',
+        ...bed.hostFlags(),
+        ...override,
+      );
       for (const n of bed.members) await bed.root(n, 'ln -sfn /opt/next/etcd /usr/bin/etcd');
       assert.match(await run(bed, 'upgrade', 'run', 'up.yaml', '--execute'), /DONE .* all 3 members/);
       await bed.waitHealthy();

@@ -23,7 +23,18 @@ describe('a rolling upgrade through the services of the hosts', () => {
     };
     await bed().put('kept', 'yes');
     const to = /\d+\.\d+\.\d+/.exec(await bed().root(1, '/opt/next/etcd --version'))?.[0] ?? '';
-    await upgrade(0, /through the service on each host/, 'plan', '--to', to, '-o', 'up.yaml', ...bed().hostFlags());
+    await upgrade(
+      0,
+      /through the service on each host/,
+      'plan',
+      '--soak',
+      '0s',
+      '--to',
+      to,
+      '-o',
+      'up.yaml',
+      ...bed().hostFlags(),
+    );
     const before = await pids();
     await upgrade(
       0,

@@ -63,7 +63,7 @@ describe('releases of Vault in a StatefulSet', function () {
       const to = /\d+\.\d+\.\d+/.exec((await bed().laptop(`${program.binary} version`)).stdout)![0];
       const turn = ['--to', to, '--hook-prepare', writeHook(flaw), '--restart-timeout', '60s'];
       const check = ['--check', `${flaw === 'fails the check' ? 'false' : 'true'} smoke-test.sh`];
-      const soak = flaw === 'crashes later' ? ['--soak', '20s'] : [];
+      const soak = flaw === 'crashes later' ? ['--soak', '20s'] : ['--soak', '0s'];
       const before = (await workload.pods()).map(({ metadata }) => metadata.uid);
       const unseal = workload.flags().at(-1)!;
       const type = async (line: string | undefined) => {

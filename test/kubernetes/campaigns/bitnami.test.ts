@@ -73,7 +73,7 @@ describe("etcd in the shape of Bitnami's chart", function () {
     const listMembers = () => workload.kubectl('exec', workload.podName(0), '--', 'etcdctl', 'member', 'list');
     const before = await listMembers();
     const version = /[\d.]+/.exec(await workload.kubectl('exec', workload.podName(0), '--', 'etcd', '--version'))![0];
-    await operator.succeed('upgrade plan', '--to', version, '-o', 'restart.yaml');
+    await operator.succeed('upgrade plan', '--soak', '0s', '--to', version, '-o', 'restart.yaml');
     await operator.succeed('upgrade run', 'restart.yaml', '--execute');
     assert.equal(await listMembers(), before);
 

@@ -133,7 +133,7 @@ describe('operations on a StatefulSet', function () {
         await bed().kubectl('delete', 'pod', name);
         const plan = ['--to', /\d+\.\d+\.\d+/.exec(said)![0], '--output', 'plan.yaml', '--snapshot', 'before.snap'];
         await operator.succeed('snapshot save', '--output', 'before.snap');
-        await operator.succeed('upgrade plan', ...plan);
+        await operator.succeed('upgrade plan', '--soak', '0s', ...plan);
         const execute = ['plan.yaml', '--execute', '--confirm', await clusterIdOf(operator)];
         const early = await operator.run('upgrade run', ...execute);
         assert.match(early.error?.message ?? '', /^wrong-program/, early.said);

@@ -96,7 +96,9 @@ export const JOURNEYS = {
     title: 'Helm upgrade',
     async travel(user) {
       const snapshot = await saveSnapshot(user);
-      const plan = await user.run(`upgrade plan --to ${user.release.chart.newerVersion} --snapshot ${snapshot}`);
+      const plan = await user.run(
+        `upgrade plan --soak 0s --to ${user.release.chart.newerVersion} --snapshot ${snapshot}`,
+      );
       assert.equal(plan.code, 0, 'there is no plan');
       user.commands++;
       const patch = /kubectl .* patch statefulset .*/.exec(plan.text)?.[0];

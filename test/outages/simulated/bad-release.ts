@@ -59,8 +59,7 @@ export class BadRelease {
   private async upgrade(): Promise<Ended> {
     const { stage, chance, operators } = this;
     const { world } = stage;
-    // A patch of etcd can always be taken back, so only a soak makes the run wait for a crash.
-    const soak = world.isEtcd || chance.chance(0.5) ? ['--soak', '30s'] : [];
+    const soak = chance.chance(0.5) ? ['--soak', '30s'] : [];
     const words = ['upgrade', 'run', '--to', this.to, ...this.means, '--check', 'smoke-test', ...soak];
     let ended!: Ended;
     for (let left = chance.pick([1, 2, 3]); left > 0; left--) {
@@ -68,6 +67,8 @@ export class BadRelease {
       ended = await operator.type([...words, ...operator.hosts, '--execute']);
       demand(ended.exit !== EXIT.ok, 'bad-release', 'the upgrade has ended with 0');
       demand(this.hasRunIt.size < world.machines.length, 'bad-release', 'every member has run the bad release');
+      const isUnwatched = world.flaw === 'crashes later' && this.hasRunIt.size > 1 && !stage.hadUnrest;
+      demand(!isUnwatched, 'bad-release', 'a second member has run the release that crashes');
       if (chance.chance(0.3)) stage.disturb('clients write', () => world.write(2));
     }
     return ended;
@@ -83,7 +84,7 @@ export class BadRelease {
       const operator = chance.pick(operators);
       ended = await operator.previewAndExecute(words);
       demand(
-        ended.exit === EXIT.ok || stage.hadUnrest || this.mayHaveLostMajority,
+        ended.exit === EXIT.ok || stage.hadUnrest,
         'way-back',
         `the rollback has failed: ${ended.problem?.message}`,
       );
@@ -96,11 +97,6 @@ export class BadRelease {
     await this.calmDown();
     demand(ended?.exit === EXIT.ok, 'way-back', `there is no way past: ${ended?.problem?.message}`);
     return true;
-  }
-
-  /** Without a soak, a second member may have been upgraded before the first crash. */
-  private get mayHaveLostMajority(): boolean {
-    return this.stage.world.flaw === 'crashes later' && this.hasRunIt.size > 1;
   }
 
   private noteStart(machine: Machine): void {

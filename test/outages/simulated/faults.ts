@@ -154,7 +154,13 @@ export const FAULTS: readonly PlantedFault[] = [
   {
     id: 'no-lock',
     title: 'two restart jobs on Vault do not exclude each other',
-    edits: [['cli/cluster/changes.ts', 'hosts: hosts?.servers.map', 'hosts: PLANTED ? [] : hosts?.servers.map']],
+    edits: [
+      [
+        'cli/cluster/changes.ts',
+        'hosts: hosts?.servers.map',
+        'needsLock: !PLANTED && request.needsLock, hosts: PLANTED ? [] : hosts?.servers.map',
+      ],
+    ],
     breaks: 'one-change',
     choices: { job: 'upgrade', product: 'vault', events: 3 },
   },

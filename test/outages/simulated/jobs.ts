@@ -265,6 +265,8 @@ export class Team {
       'plan',
       '--to',
       installed,
+      '--soak',
+      '0s',
       '--output',
       file,
       ...flags,

@@ -1,9 +1,9 @@
 // Every command that changes a running cluster does so through one `Change`, which holds its lock, keeps its record, and
 // owns its gate.
 import { restartsMembers } from '../../cluster/changes.ts';
-import { InspectorError, UsageError } from '../../errors.ts';
+import { InspectorError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { isTransient, resultOrError } from '../../live/failures.ts';
+import { isTransient, KeysUnavailableError, resultOrError } from '../../live/failures.ts';
 import type { ChangeKind, ChangeRecord, RunningHook } from '../../model/change-record.ts';
 import type { ConnectionFlags } from '../../model/command.ts';
 import { type Host, HostError } from '../../sites/host.ts';
@@ -12,7 +12,7 @@ import { type HostLock, lockHosts } from '../../sites/lock.ts';
 import { withinTimeLimit } from '../../system/time-limit.ts';
 import { retry } from '../../system/wait.ts';
 import { operatorName } from '../steps/operator.ts';
-import { Claim, describeClaim } from './claim.ts';
+import { Claim, describeClaim, describeKeyFailure, noLockError } from './claim.ts';
 import { Gate, type GateKeeper, type HookToRun, isLockRefusal } from './gate.ts';
 import { mayStillRun } from './hooks.ts';
 import { type Records, RecordWriter } from './records.ts';
@@ -33,6 +33,8 @@ export interface ChangeRequest {
    * - `optional`: the change runs no script on them, so it also goes on without the right to lock them.
    */
   readonly lock: 'strict' | 'required' | 'optional';
+  /** Set if it has to be refused (`no-lock`) where it can lock neither a host nor the key. */
+  readonly needsLock?: boolean | undefined;
   /** How an upgrade or a drill names itself in the cluster's key. */
   readonly run?: string | undefined;
   /** The flags for the commands in hints. */
@@ -248,21 +250,24 @@ export class Change implements GateKeeper {
 
   /** @param patienceMs Set before a step that needs the key. */
   private async useKey(key: Claim, mode: 'hold' | 'check', patienceMs = 0): Promise<void> {
-    const patience = { timeoutMs: withinTimeLimit(2 * patienceMs) / 2, intervalMs: 200, retryOn: isTransient };
+    // A change that has its hosts does not wait for keys that may stay unusable.
+    const isPassing = (error: unknown): boolean =>
+      isTransient(error) && !(error instanceof KeysUnavailableError && this.hostLock !== null);
+    const patience = { timeoutMs: withinTimeLimit(2 * patienceMs) / 2, intervalMs: 200, retryOn: isPassing };
     const failure = await resultOrError(patienceMs === 0 ? key[mode]() : retry(() => key[mode](), patience));
     if (key.hook !== this.ownHook && mayStillRun(key.hook)) this.earlierHooks.push(key.hook);
     if (key.foreign !== null)
       this.warn(`An upgrade or a drill is running or was interrupted: ${describeClaim(key.foreign)}.`);
-    if (!(failure instanceof InspectorError) || (isTransient(failure) && patienceMs === 0)) return;
+    if (!(failure instanceof InspectorError) || (isPassing(failure) && patienceMs === 0)) return;
     if (isLockRefusal(failure)) throw failure;
-    if (!isTransient(failure)) {
+    if (!isTransient(failure) || failure instanceof KeysUnavailableError) {
       await key.release();
       this.key = null;
     } else if (this.hostLock === null && restartsMembers(this.request.kind)) throw failure;
     if (this.hostLock !== null) return;
-    const reason = failure instanceof UsageError ? 'it has no keys' : `its key cannot be written (${failure.message})`;
+    if (this.request.needsLock === true) throw noLockError(failure);
     this.warn(
-      `The cluster is not locked against other operators, because ${reason}. With --host, its hosts are locked.`,
+      `The cluster is not locked against other operators, because ${describeKeyFailure(failure)}. With --host, its hosts are locked.`,
     );
   }
 

@@ -3,13 +3,14 @@
 // for the whole lease, and did not change. So a key that comes back with a backup holds nobody back for longer.
 import { z } from 'zod';
 import { restartsMembers } from '../../cluster/changes.ts';
-import { InspectorError, RefusedError } from '../../errors.ts';
-import type { KvAccess, LiveCluster } from '../../live/cluster.ts';
-import { isTransient, unlessFailed } from '../../live/failures.ts';
+import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import type { LiveCluster, LockStore } from '../../live/cluster.ts';
+import { isDenied, isTransient, resultOrError, unlessFailed } from '../../live/failures.ts';
 import { CHANGE_KINDS, RUNNING_HOOK, type RunningHook } from '../../model/change-record.ts';
 import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { tryParseJson } from '../../model/is-record.ts';
+import { LiftableError } from '../../model/liftable-error.ts';
 import { describeHolder, hasEnded, type Holder, isCaller } from '../../sites/lock-holder.ts';
 import { retry, waitUntil } from '../../system/wait.ts';
 import { mayStillRun } from './hooks.ts';
@@ -63,29 +64,55 @@ export function trialKey(planId: string): Uint8Array {
   return Buffer.from(`${KEY_NAME}/${planId}`);
 }
 
+/** @throws {UsageError} If the product has no place for the key. */
+function storeOf(cluster: LiveCluster): LockStore {
+  return cluster.lockStore?.() ?? cluster.kv();
+}
+
+/** Says why the key cannot be held. */
+export function describeKeyFailure(failure: InspectorError): string {
+  return failure instanceof UsageError ? 'it has no place for a key' : `its key cannot be written (${failure.message})`;
+}
+
+/** The refusal of a change that restarts members, and can lock neither the hosts nor the key. */
+export function noLockError(failure: InspectorError): LiftableError {
+  const rights = isDenied(failure) ? `, or use credentials that may read, write and delete ${KEY_NAME}` : '';
+  return new LiftableError(
+    'no-lock',
+    `the cluster cannot be locked, because ${describeKeyFailure(failure)}. Another operator could stop a second voter`,
+    `Name its hosts with --host, --statefulset or --container${rights}. Otherwise make sure that nothing else restarts a member meanwhile`,
+  );
+}
+
+/** Finds out what can be known about the key without writing it. @throws {RefusedError} `no-lock`. */
+export async function checkLockable(cluster: LiveCluster): Promise<void> {
+  const failure = await resultOrError((async () => readKey(storeOf(cluster), 'stale'))());
+  if (failure instanceof InspectorError && !isTransient(failure)) throw noLockError(failure);
+}
+
 function parseClaim(value: Uint8Array): FoundClaim {
   const bytes = Buffer.from(value);
   return { value: bytes, claim: CLAIM.safeParse(tryParseJson(bytes.toString())).data ?? null };
 }
 
-async function readKey(kv: KvAccess, kind: 'stale' | 'linearizable'): Promise<FoundClaim | null> {
+async function readKey(kv: LockStore, kind: 'stale' | 'linearizable'): Promise<FoundClaim | null> {
   const { found } = await kv.get(KEY, { level: { kind }, timeoutMs: CALL_MS });
   return found === null ? null : parseClaim(found.value);
 }
 
 /** Returns null if there is no claim, or if it cannot be read. It needs no leader. */
 export function readClaim(cluster: LiveCluster): Promise<FoundClaim | null> {
-  return unlessFailed((async () => readKey(cluster.kv(), 'stale'))());
+  return unlessFailed((async () => readKey(storeOf(cluster), 'stale'))());
 }
 
 /** Watches a claim for a few beats. Without a sign of life in that time, its holder may still be running. */
 export async function showsLife(cluster: LiveCluster, found: FoundClaim): Promise<boolean> {
   if (found.claim === null || hasEnded(found.claim)) return false;
-  const next = await unlessFailed(awaitChange(cluster.kv(), found, 2 * BEAT_MS, 'stale'));
+  const next = await unlessFailed(awaitChange(storeOf(cluster), found, 2 * BEAT_MS, 'stale'));
   return next?.found?.claim?.call === found.claim.call;
 }
 
-function awaitChange(kv: KvAccess, { value }: FoundClaim, timeoutMs: number, level: 'stale' | 'linearizable') {
+function awaitChange(kv: LockStore, { value }: FoundClaim, timeoutMs: number, level: 'stale' | 'linearizable') {
   const check = async (): Promise<{ found: FoundClaim | null } | null> => {
     const found = await readKey(kv, level);
     return found?.value.equals(value) === true ? null : { found };
@@ -111,6 +138,7 @@ function runningError(found: FoundClaim): RefusedError {
  * whose hook outlives it. It applies only to upgrades and drills.
  */
 function leftoverError(
+  kv: LockStore,
   found: FoundClaim,
   me: Pick<Claimant, 'kind' | 'run'>,
   connection: ConnectionFlags = {},
@@ -119,7 +147,7 @@ function leftoverError(
   const run = claim === null ? value.toString() : claim.run;
   if (!restartsMembers(me.kind) || (run !== null && run === me.run)) return null;
   if (claim !== null && !mayStillRun(claim.hook)) return null;
-  const release = commandText('kv delete', [KEY_NAME], connection);
+  const release = kv.describeDeletion?.(KEY_NAME) ?? commandText('kv delete', [KEY_NAME], connection);
   const [plan, elsewhere] = (run ?? '').split(ON);
   if (plan === me.run?.split(ON)[0] && elsewhere !== undefined)
     return new RefusedError(
@@ -147,7 +175,9 @@ export async function checkLeftClaim(
   await cluster.checkMayOperate?.({ timeoutMs: RIGHTS_MS });
   const found = await readClaim(cluster);
   const refusal =
-    found === null || (found.claim !== null && isCaller(found.claim)) ? null : leftoverError(found, me, connection);
+    found === null || (found.claim !== null && isCaller(found.claim))
+      ? null
+      : leftoverError(storeOf(cluster), found, me, connection);
   if (refusal !== null) throw refusal;
 }
 
@@ -160,7 +190,7 @@ export async function removeLeftKeys(cluster: LiveCluster, planId: string, run =
   // The claim of a running command ends with that command. That of a killed drill comes back with the members' data.
   const isLeft = claim === null ? isOwn : hasEnded(claim) && (isOwn || !mayStillRun(claim.hook));
   const keys = [...(isOwn ? [trialKey(planId)] : []), ...(isLeft ? [KEY] : [])];
-  for (const key of keys) await unlessFailed(cluster.kv().delete(key, { timeoutMs: CALL_MS }));
+  for (const key of keys) await unlessFailed(storeOf(cluster).delete(key, { timeoutMs: CALL_MS }));
 }
 
 /** The claim of this command. */
@@ -189,7 +219,7 @@ export class Claim {
    */
   hold(): Promise<void> {
     return this.inTurn(async () => {
-      const kv = (await this.open(false)).kv();
+      const kv = storeOf(await this.open(false));
       for (let found = await this.write(kv, this.written); found !== 'written';) {
         const left = found === null ? null : await this.outlast(kv, found);
         if (left === 'leave') return;
@@ -201,7 +231,7 @@ export class Claim {
 
   /** Refuses as `hold` does, and writes nothing. */
   async check(): Promise<void> {
-    const kv = (await this.open(false)).kv();
+    const kv = storeOf(await this.open(false));
     const found = await readKey(kv, 'linearizable');
     if (found !== null) await this.outlast(kv, found);
   }
@@ -210,7 +240,7 @@ export class Claim {
   async release(): Promise<void> {
     clearInterval(this.timer);
     const remove = async (): Promise<void> => {
-      const kv = (await this.open(false)).kv();
+      const kv = storeOf(await this.open(false));
       if ((await readKey(kv, 'linearizable'))?.claim?.call === this.me.call)
         await kv.delete(KEY, { timeoutMs: CALL_MS });
     };
@@ -224,7 +254,7 @@ export class Claim {
   }
 
   /** Returns the value to replace once its holder is known to be gone, or `leave` if the key is not to be taken. */
-  private async outlast(kv: KvAccess, first: FoundClaim): Promise<FoundClaim | null | 'leave'> {
+  private async outlast(kv: LockStore, first: FoundClaim): Promise<FoundClaim | null | 'leave'> {
     const { claim } = first;
     if (claim !== null && isCaller(claim)) return 'leave';
     if (claim?.call === this.me.call) return first;
@@ -236,7 +266,7 @@ export class Claim {
       if (next?.found != null) throw runningError(next.found);
       if (next !== null) return null;
     }
-    const refusal = leftoverError(first, this.me, this.options.connection);
+    const refusal = leftoverError(kv, first, this.me, this.options.connection);
     if (refusal !== null) throw refusal;
     if (mayStillRun(claim?.hook)) this.hook = claim.hook;
     if (claim !== null || first.value.toString() === this.me.run) return first;
@@ -251,7 +281,7 @@ export class Claim {
   }
 
   /** Returns what the key holds instead, if that is not the expected value. */
-  private async write(kv: KvAccess, expected: Buffer | null): Promise<'written' | FoundClaim | null> {
+  private async write(kv: LockStore, expected: Buffer | null): Promise<'written' | FoundClaim | null> {
     const value = Buffer.from(JSON.stringify({ ...this.me, hook: this.hook, beat: (this.beat += 1) }));
     const condition = expected === null ? ({ kind: 'absent' } as const) : ({ kind: 'value', value: expected } as const);
     const result = await kv.cas(KEY, condition, value, { timeoutMs: CALL_MS });
@@ -266,7 +296,7 @@ export class Claim {
     this.isBusy = true;
     const beat = async (): Promise<void> => {
       if (this.written === null) return;
-      const kv = (await this.open(false)).kv();
+      const kv = storeOf(await this.open(false));
       const found = await this.write(kv, this.written);
       // The answer to an earlier write may have been lost, or the data may have gone back in time.
       if (found === null || (found !== 'written' && found.claim?.call === this.me.call))

@@ -102,6 +102,10 @@ export const upgrade: UpgradeRules = {
       advice: 'Check which of them your clients use',
     },
   ],
+  checkFlags(step, host, flags) {
+    const gone = flags.filter((name) => removedBy(step)?.names.test(name)).map((name) => `--${name}`);
+    return gone.length === 0 ? [] : [removedFlagObstacle(`${host} would start with ${gone.join(', ')}`, step)];
+  },
   checkCluster: async (upgraded) => joinPreflights(await checkAuthentication(upgraded), await checkSetups(upgraded)),
 };
 
@@ -197,11 +201,25 @@ async function checkAuthentication(upgraded: UpgradedCluster): Promise<Preflight
   return failedCheck('user', { rule: 'root-needed', message, hint, canLift: false });
 }
 
+function removedBy({ from, to }: VersionStep) {
+  return compareVersions(majorMinor(from), majorMinor(to)) < 0 ? REMOVED_FLAGS[majorMinor(to)] : undefined;
+}
+
+function removedFlagObstacle(use: string, { to }: VersionStep): Obstacle {
+  return {
+    rule: 'flag-removed',
+    message: `${use}, which etcd ${majorMinor(to)} does not have`,
+    hint: 'Take that out of the settings of each member, and restart it',
+    canLift: true,
+    isOfSettings: true,
+  };
+}
+
 /** Looks for what would keep a member from starting in the next line. */
 async function checkSetups({ cluster, list, step: { from, to }, timeoutMs }: UpgradedCluster): Promise<Preflight> {
   const line = majorMinor(to);
-  const removed = REMOVED_FLAGS[line];
-  if (removed === undefined || compareVersions(majorMinor(from), line) >= 0) return NOTHING_FOUND;
+  const removed = removedBy({ from, to });
+  if (removed === undefined) return NOTHING_FOUND;
   const old = list.members.filter(({ version }) => majorMinor(version ?? from) !== line).map(({ id }) => id);
   const setups = ((await cluster.serverSetups?.({ timeoutMs })) ?? []).filter(({ member }) => old.includes(member));
   const stale = setups.flatMap(({ member, flags, legacyKeys }) => {
@@ -214,13 +232,7 @@ async function checkSetups({ cluster, list, step: { from, to }, timeoutMs }: Upg
   const flags =
     stale.length === 0
       ? passedCheck('flags', null, `${line} does not start with ${removed.all}: ${unread}`)
-      : failedCheck('flags', {
-          rule: 'flag-removed',
-          message: `${stale.join('; ')}, which etcd ${line} does not have`,
-          hint: 'Take that out of the settings of each member, and restart it',
-          canLift: true,
-          isOfSettings: true,
-        });
+      : failedCheck('flags', removedFlagObstacle(stale.join('; '), { from, to }));
   if (line === WITHOUT_V2_ENTRIES) return joinPreflights(passedCheck('old entries', null, OLD_ENTRIES), flags);
   return joinPreflights(line === WITHOUT_V2 ? checkV2Store(setups) : NOTHING_FOUND, flags);
 }

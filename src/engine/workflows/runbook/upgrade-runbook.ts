@@ -1,13 +1,14 @@
 import { mdBlock, mdCode, mdText } from '../../model/markdown-text.ts';
+import { describeSoak } from '../upgrade/soak.ts';
 import { isPlannedOnHosts, type UpgradePlan } from '../upgrade/upgrade-plan.ts';
 import { judgeWayBack, upgradeRules } from '../upgrade/version-rules.ts';
 import type { Runbook, RunbookStep } from './runbook.ts';
-import { factsTable, type LiveWords, saveStep } from './words.ts';
+import { factsTable, type LiveWords, savedFile, saveStep } from './words.ts';
 import { commandText } from '../../model/command.ts';
 
-/** The timeout of a step, if the operator restarts the member and if the restart command does. */
-const MANUAL_TIMEOUT = '5h';
-const HOOK_TIMEOUT = '30m';
+/** The timeout of a step, if the operator restarts the member and if the restart command does. A given soak is added. */
+const MANUAL_MINUTES = 300;
+const HOOK_MINUTES = 30;
 
 /**
  * Builds the runbook for an upgrade plan, with one step for each member. Each step states how many members are done
@@ -26,6 +27,11 @@ export function upgradeRunbook(
   const atEnd = judgeWayBack(kind, from, to, members.length, members.length);
   const unseal = { 'unseal-command': words.unsealCommand };
   const waitsForKeys = upgradeRules(kind).startsSealed === true && words.unsealCommand === undefined;
+  const minutes = (isByHand || waitsForKeys ? MANUAL_MINUTES : HOOK_MINUTES) + Math.ceil((plan.soakMs ?? 0) / 60_000);
+  const saved = `before-${isRestart ? 'restart' : to}-${plan.planId.slice(0, 6)}`;
+  // Without hosts, the run takes no snapshot of its own.
+  const isGiven = !isRestart && plan.snapshot === null && !isPlannedOnHosts(plan);
+  const snapshot = isGiven ? savedFile(saved, words) : undefined;
   const steps = members.map((member, at): RunbookStep => {
     const count = `${at + 1} of ${members.length}`;
     return {
@@ -36,10 +42,18 @@ export function upgradeRunbook(
         ...(isByHand ? ['The command says which member to restart, and waits for it.'] : []),
         ...describeUnsealing(plan, words.unsealCommand),
       ],
-      commands: [commandText('upgrade run', [words.file], { execute: true, members: at + 1, confirm, ...unseal })],
+      commands: [
+        commandText('upgrade run', [words.file], {
+          execute: true,
+          members: at + 1,
+          confirm,
+          ...unseal,
+          snapshot: at === 0 ? snapshot : undefined,
+        }),
+      ],
       expect: `${count} done, exit 0`,
       otherwise: 'the others still serve. Fix the problem that it reports, and repeat the command',
-      timeout: isByHand || waitsForKeys ? MANUAL_TIMEOUT : HOOK_TIMEOUT,
+      timeout: minutes % 60 === 0 ? `${minutes / 60}h` : `${minutes}m`,
       isResumable: true,
     };
   });
@@ -59,6 +73,7 @@ export function upgradeRunbook(
         : plan.hookRestart === null
           ? 'through the service on each host'
           : mdCode(plan.hookRestart),
+      Soak: describeSoak(plan) ?? 'none',
       Rollback: mdText(plan.wayBack),
     }),
     steps: [
@@ -71,12 +86,12 @@ export function upgradeRunbook(
         expect: 'one leader, every member up',
         otherwise: 'bring the others back first',
       },
-      saveStep(`before-${isRestart ? 'restart' : to}-${plan.planId.slice(0, 6)}`, words),
+      saveStep(saved, words),
       {
         id: 'look',
         title: 'Look at the plan',
         text: [],
-        commands: [commandText('upgrade run', [words.file])],
+        commands: [commandText('upgrade run', [words.file], { snapshot })],
         isResumable: true,
         expect: 'the members in the order in which they are restarted, the leader last',
         otherwise: `plan again: \`${commandText('upgrade plan')}\``,

@@ -33,9 +33,13 @@ export function madeAt(now: Date): string {
   return now.toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
 }
 
+export function savedFile(name: string, { made }: LiveWords): string {
+  return `${name}-${made}.snap`;
+}
+
 /** Saves a snapshot. The file gets its name only when it is complete, so an existing one is not saved again. */
 export function saveStep(name: string, words: LiveWords): RunbookStep {
-  const file = `${name}-${words.made}.snap`;
+  const file = savedFile(name, words);
   return {
     id: 'snapshot',
     title: 'Save a snapshot',

@@ -1,6 +1,6 @@
 // Finds out whether the next start of a server brings the planned version, and whether that version will work there.
 import { RefusedError, type RuleId } from '../../errors.ts';
-import { resultOrError } from '../../live/failures.ts';
+import { resultOrError, unlessFailed } from '../../live/failures.ts';
 import { CLEAR_FORECAST, type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import { compareVersions } from '../../model/version.ts';
 import { movesToLoopback } from '../../operations/observe/client-addresses.ts';
@@ -11,18 +11,14 @@ import { readProgramVersion } from '../../sites/servers/program-version.ts';
 import { listRefusals } from './preflight.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 
+const ASKING = { user: null, seconds: 60, runsScripts: true };
+
 /** It only reads. @throws {RefusedError} `wrong-program`. */
 export async function forecastProgram(server: HostServer, plan: UpgradePlan): Promise<Forecast> {
   const { host, product } = server;
   await checkProgram(server, plan);
-  const subject = `${product.title} ${plan.to}`;
-  const { verdict, detail } = await verdictOf(trySettings(server));
-  const isUntried = verdict === 'unverifiable' && plan.from !== plan.to;
   return mergeForecasts([
-    verdict === 'fail'
-      ? refuse(plan, 'trial-failed', `${subject} rejects the settings on ${host.name}: ${detail}`)
-      : {},
-    isUntried ? { warnings: [`${subject} was not tried on the real settings, because ${detail}.`] } : {},
+    await forecastSettings(server, plan),
     movesToLoopback(server)
       ? refuse(
           plan,
@@ -31,6 +27,24 @@ export async function forecastProgram(server: HostServer, plan: UpgradePlan): Pr
         )
       : {},
   ]);
+}
+
+/** For a host that may get its program later. If it has the planned one already, that has to accept the settings. */
+export async function forecastIfInstalled(server: HostServer, plan: UpgradePlan): Promise<Partial<Forecast>> {
+  if (plan.rollBack !== undefined || !server.host.abilities.hasServerProgram) return {};
+  const found = await unlessFailed(readProgramVersion(server, ASKING));
+  const isInstalled = found?.version != null && compareVersions(found.version, plan.to) === 0;
+  return isInstalled ? forecastSettings(server, plan) : {};
+}
+
+async function forecastSettings(server: HostServer, plan: UpgradePlan): Promise<Partial<Forecast>> {
+  const { host, product } = server;
+  const subject = `${product.title} ${plan.to}`;
+  const { verdict, detail } = await verdictOf(trySettings(server));
+  if (verdict === 'fail')
+    return refuse(plan, 'trial-failed', `${subject} rejects the settings on ${host.name}: ${detail}`);
+  if (verdict === 'pass' || plan.from === plan.to) return {};
+  return { warnings: [`${subject} was not tried on the real settings, because ${detail}.`] };
 }
 
 /** Starts the new program on a copy of the data. @param fetch See `tryData`. */
@@ -69,7 +83,7 @@ export async function checkProgram(
       'Upgrade it with the tool that wrote the manifest, or plan with a --hook-restart that changes the image',
     );
   await service.forecastUpgrade?.(from !== to);
-  const found = await readProgramVersion({ host, product, program }, { user: null, seconds: 60, runsScripts: true });
+  const found = await readProgramVersion({ host, product, program }, ASKING);
   if (found === null || (found.version !== null && compareVersions(found.version, to) === 0)) return;
   const problem =
     found.version === null ? `does not tell its version (${found.said})` : `is version ${found.version}, not ${to}`;

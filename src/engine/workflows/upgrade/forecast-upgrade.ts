@@ -3,11 +3,12 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import { isTransient } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../model/forecast.ts';
+import { LiftableError } from '../../model/liftable-error.ts';
 import { orElse } from '../../system/or-else.ts';
 import { retry } from '../../system/wait.ts';
 import { forecastUnsealing, runChecks } from '../../operations/steps/forecasts.ts';
 import { forecastHooks } from '../../operations/restart/hook-service.ts';
-import { checkLeftClaim, runName } from '../../operations/change/claim.ts';
+import { checkLeftClaim, checkLockable, runName } from '../../operations/change/claim.ts';
 import { findUnfinishedMember, listFaulty, listRemaining, type UpgradeEvent } from './upgrade-journal.ts';
 import { asSentence } from '../../model/measure-words.ts';
 import { checkCommand } from '../../operations/steps/check-command.ts';
@@ -28,6 +29,8 @@ export interface ForecastRequest extends Pick<
   readonly journal: { readonly events: readonly UpgradeEvent[]; readonly place: string };
   /** How long a question to the cluster is repeated while it gets no answer. */
   readonly settleMs: number;
+  /** Set by a run that has taken its lock. */
+  readonly isLocked?: boolean;
 }
 
 /** Finds everything that would stop the rest of an upgrade and can be known now. It only reads. */
@@ -40,22 +43,37 @@ export function forecastUpgrade(
   const { services, oneStep, mostMembers = Infinity, journal, connection } = request;
   const left = listRemaining(plan, list, journal.events);
   const count = Math.min(oneStep ? 1 : Infinity, mostMembers - (list.members.length - left.length));
+  const next = left.slice(0, Math.max(0, count));
+  // A hook that prepares a host may repair its settings.
+  const tryAhead = async (id: string): Promise<Partial<Forecast>> => {
+    const server = plan.hookPrepare === undefined ? request.hosts?.find(id) : null;
+    return server == null ? {} : (await import('./forecast-program.ts')).forecastIfInstalled(server, plan);
+  };
   const patiently = <T>(ask: () => Promise<T>): Promise<T> =>
     retry(ask, { timeoutMs: request.settleMs, clock: request, retryOn: isTransient });
   const unsealer = services?.unsealer ?? { by: plan.hookRestart === null ? 'hand' : 'hook' };
   const me = { kind: 'upgrade', run: runName(plan.planId, journal.place) } as const;
   // A rollback first ends the upgrade, whose key may still be there.
   const mayBeClaimed = list.leader !== null && plan.rollBack === undefined;
+  const needsKey = request.hosts === undefined && request.isLocked !== true && !plan.overrides.includes('no-lock');
   return runChecks([
     async () => request.refuseStops?.(),
     async () => (mayBeClaimed ? patiently(() => checkLeftClaim(cluster, me, connection)) : undefined),
+    async () => (needsKey ? checkLockable(cluster) : undefined),
     () => patiently(() => forecastCluster(cluster, plan, list, request)),
     () => forecastHooks(hookCommands(plan)),
     ...(plan.checkCommands ?? []).map((command) => () => checkCommand(command, { what: '--check' })),
-    async () => services?.forecast(left, left.slice(0, Math.max(0, count))),
+    async () => services?.forecast(left, next),
+    ...left
+      .filter((member) => services === undefined || !next.includes(member))
+      .map(
+        ({ id }) =>
+          () =>
+            tryAhead(id),
+      ),
     () => forecastUnsealing(cluster, unsealer),
     async () => checkMembers(plan, list, request),
-    async () => checkSnapshot(plan),
+    async () => checkSnapshot(plan, request),
     async () => warnOfUntried(plan, request),
   ]);
 }
@@ -78,7 +96,7 @@ async function forecastCluster(
     connection,
     failed,
     settings: hosts && settingsOf(hosts.servers),
-    hasHook: plan.hookRestart !== null || plan.hookPrepare !== undefined,
+    isPrepared: plan.hookPrepare !== undefined,
   });
   const due = obstacles.filter(({ rule }) => !isMidway || (rule !== 'member-down' && rule !== 'no-leader'));
   return {
@@ -103,15 +121,19 @@ export function needsSnapshot({ from, to, snapshot, rollBack }: UpgradePlan, eve
 function warnOfUntried(plan: UpgradePlan, { hosts, services, journal }: ForecastRequest): Partial<Forecast> {
   const { from, to, rollBack } = plan;
   if (from === to || rollBack !== undefined || journal.events.some(({ event }) => event === 'restart')) return {};
-  const reason = hosts === undefined ? 'no host is named' : 'the restart command installs it';
-  return {
-    warnings: [
-      ...(services === undefined ? [`${to} is not tried before the first stop, because ${reason}.`] : []),
-      ...(hosts === undefined && plan.snapshot === null
-        ? [`No snapshot is taken, because there is no host to keep it on. You may need one to go back to ${from}.`]
-        : []),
-    ],
-  };
+  const warning =
+    hosts === undefined
+      ? `${to} is not tried before the first stop, because no host is named.`
+      : `${to} is not tried on the data before the first stop, nor on the settings of a host on which the restart command installs it.`;
+  return { warnings: services === undefined ? [warning] : [] };
+}
+
+/** Refuses an upgrade that would begin without its last way back, unless the operator has accepted that. */
+export function withoutSnapshot({ from, overrides }: UpgradePlan, problem: string, advice = ''): Partial<Forecast> {
+  const message = `${problem}, so there may be no way back to ${from}`;
+  if (overrides.includes('no-snapshot')) return { warnings: [asSentence(message)] };
+  const hint = [advice, 'Save a snapshot on this machine, and give it as --snapshot'].filter(Boolean).join('. ');
+  return { obstacles: [new LiftableError('no-snapshot', message, hint)] };
 }
 
 /** @throws {RefusedError} `membership-moved`. */
@@ -128,11 +150,18 @@ function checkMembers(
   return { warnings: missing === null ? [] : [`${missing}. No member is stopped until it is a voter again.`] };
 }
 
-/** The snapshot may have been moved to a safer place, so its absence is only a warning. */
-function checkSnapshot({ snapshot, rollBack }: UpgradePlan): Partial<Forecast> {
+function checkSnapshot(plan: UpgradePlan, { hosts, journal }: ForecastRequest): Partial<Forecast> {
+  const { from, to, snapshot, rollBack } = plan;
+  if (hosts === undefined && needsSnapshot(plan, journal.events))
+    return withoutSnapshot(plan, 'no snapshot is given, and there is no host to keep one on');
   if (snapshot === null || rollBack !== undefined) return CLEAR_FORECAST;
   const bytes = orElse(() => fs.statSync(snapshot.file).size, null);
   if (bytes === snapshot.bytes) return CLEAR_FORECAST;
-  const problem = bytes === null ? 'is no longer there' : 'has changed its size since the plan was made';
-  return { warnings: [`The snapshot ${snapshot.file} ${problem}. You may need it for a rollback.`] };
+  const change = bytes === null ? 'is no longer there' : 'has changed its size since the plan was made';
+  const problem = `the snapshot ${snapshot.file} ${change}`;
+  // Once a member has run the new version, a new snapshot would not lead back.
+  const isDue = from !== to && !journal.events.some(({ event }) => event === 'restart');
+  return isDue
+    ? withoutSnapshot(plan, problem)
+    : { warnings: [`${asSentence(problem)} You may need it for a rollback.`] };
 }

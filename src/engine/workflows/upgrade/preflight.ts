@@ -7,6 +7,7 @@ import type { MemberList } from '../../live/member-list.ts';
 import { joinPreflights, NOTHING_FOUND, type Obstacle, passedCheck, type Preflight } from '../../live/upgrade-rules.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { commandText, type ConnectionFlags, helpText } from '../../model/command.ts';
+import { LiftableError } from '../../model/liftable-error.ts';
 import { compareVersions, majorMinor, parseVersion } from '../../model/version.ts';
 import { describeClaim, readClaim } from '../../operations/change/claim.ts';
 import { checkConditions, type SettingsOnHosts } from './conditions.ts';
@@ -21,8 +22,8 @@ export interface PreflightOptions {
   readonly failed?: readonly string[];
   /** Absent if no host is named. */
   readonly settings?: SettingsOnHosts | undefined;
-  /** Whether a hook of the operator may change the settings before a member starts. */
-  readonly hasHook?: boolean;
+  /** Whether `--hook-prepare` may change the settings, which are then checked again before each stop. */
+  readonly isPrepared?: boolean;
 }
 
 type Refusal = Pick<Obstacle, 'rule' | 'hint'>;
@@ -48,7 +49,7 @@ export async function preflight(
   cluster: LiveCluster,
   list: MemberList,
   to: string,
-  { timeoutMs, connection = {}, failed = [], settings, hasHook = false }: PreflightOptions,
+  { timeoutMs, connection = {}, failed = [], settings, isPrepared = false }: PreflightOptions,
 ): Promise<Preflight & { readonly unchecked: readonly CheckLine[] }> {
   const checks: CheckLine[] = [];
   const obstacles: Obstacle[] = [];
@@ -83,7 +84,8 @@ export async function preflight(
     (await upgradeRules(cluster.kind).checkCluster?.(upgraded)) ?? NOTHING_FOUND,
     await checkConditions(upgraded, settings),
   );
-  const found = hasHook ? leaveSettingsToHook(ofProduct) : ofProduct;
+  const isCheckedLater = isPrepared && settings !== undefined && settings.size >= list.members.length;
+  const found = isCheckedLater ? leaveSettingsToHook(ofProduct) : ofProduct;
   return { ...joinPreflights({ checks, obstacles }, found), unchecked: found.checks.filter(({ ok }) => ok === null) };
 }
 
@@ -91,7 +93,7 @@ function leaveSettingsToHook({ checks, obstacles }: Preflight): Preflight {
   const left = obstacles.filter(({ isOfSettings }) => isOfSettings === true);
   const soften = (check: CheckLine): CheckLine =>
     left.some(({ message }) => message === check.detail)
-      ? { ...check, ok: null, detail: `${check.detail}. Your hook has to change that` }
+      ? { ...check, ok: null, detail: `${check.detail}. --hook-prepare has to change that` }
       : check;
   return { checks: checks.map(soften), obstacles: obstacles.filter((each) => !left.includes(each)) };
 }
@@ -103,10 +105,7 @@ export function listRefusals(
 ): RefusedError[] {
   return obstacles
     .filter(({ rule, canLift }) => !canLift || !overrides.includes(rule))
-    .map(
-      ({ rule, message, hint, canLift }) =>
-        new RefusedError(rule, message, canLift ? `${hint}. To do it anyway: --override ${rule}` : hint),
-    );
+    .map(({ rule, message, hint, canLift }) => new (canLift ? LiftableError : RefusedError)(rule, message, hint));
 }
 
 /** Warns if the plan takes back a half-finished upgrade. It cannot refuse, since nothing shows which members have led. */

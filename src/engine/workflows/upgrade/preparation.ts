@@ -7,10 +7,12 @@ import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
 import type { DownloadedSnapshot } from '../../operations/snapshot/save.ts';
 import { runChecks } from '../../operations/steps/forecasts.ts';
 import { checkSettings, settingsOf } from './conditions.ts';
-import { forecastUpgrade, needsSnapshot } from './forecast-upgrade.ts';
+import { forecastUpgrade, needsSnapshot, withoutSnapshot } from './forecast-upgrade.ts';
 import { hooksOf } from './hooks.ts';
 import { listRefusals } from './preflight.ts';
+import { snapshotOf } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
+import { upgradeRules } from './version-rules.ts';
 
 type Named = Pick<LiveMember, 'id' | 'name' | 'version'>;
 
@@ -32,7 +34,7 @@ export class Preparation {
     // A restart command may have rebooted its host, which ends the lock there.
     await run.gate.confirmLock();
     if (this.isJudged) return run.refuseStops?.();
-    this.report(await forecastUpgrade(cluster, plan, list, run));
+    this.report(await forecastUpgrade(cluster, plan, list, { ...run, isLocked: true }));
     this.isJudged = true;
     if (needsSnapshot(plan, run.journal.events)) await this.saveSnapshot();
   }
@@ -49,11 +51,18 @@ export class Preparation {
     await run.gate.confirmLock();
     await run.hosts?.refresh(member.id);
     const server = run.hosts?.find(member.id);
-    // A restart command may still change the program and the settings.
-    if (server == null || plan.hookRestart !== null) return;
-    const { forecastProgram } = await loadPrograms();
-    const unmet = listRefusals(checkSettings(plan, settingsOf([server])), plan.overrides);
-    this.report(mergeForecasts([{ obstacles: unmet }, await runChecks([() => forecastProgram(server, plan)])]));
+    // The restart command of a rollback may put the old settings back.
+    if (server == null || (plan.hookRestart !== null && plan.rollBack !== undefined)) return;
+    const { forecastProgram, forecastIfInstalled } = await loadPrograms();
+    const flags = server.launch?.flags.map(({ name }) => name) ?? [];
+    const obstacles = [
+      ...checkSettings(plan, settingsOf([server])).obstacles,
+      ...(upgradeRules(plan.kind).checkFlags?.(plan, server.host.name, flags) ?? []),
+    ];
+    // A restart command may still change the program.
+    const forecast = plan.hookRestart === null ? forecastProgram : forecastIfInstalled;
+    const tried = await runChecks([() => forecast(server, plan)]);
+    this.report(mergeForecasts([{ obstacles: listRefusals({ obstacles }, plan.overrides) }, tried]));
   }
 
   /** Before the first stop, starts the new program on a copy of the data, on the host of the first member. */
@@ -80,8 +89,12 @@ export class Preparation {
     const servers = plan.members.toReversed().flatMap(({ id }) => hosts.find(id) ?? []);
     const snapshot = await resultOrError(this.fetch().then((taken) => keepSnapshot(taken, servers, plan)));
     if (snapshot instanceof InspectorError) {
-      const warning = `No snapshot was kept (${snapshot.message}), so there may be no way back to ${plan.from}.`;
-      return this.report(mergeForecasts([{ warnings: [warning] }]));
+      const problem = `no snapshot was kept (${snapshot.message})`;
+      const earlier = snapshotOf(plan, journal.events);
+      const fallback = {
+        warnings: [`No new snapshot was kept (${snapshot.message}), so ${earlier?.file} is the newest.`],
+      };
+      return this.report(mergeForecasts([earlier === null ? withoutSnapshot(plan, problem, snapshot.hint) : fallback]));
     }
     journal.add({ event: 'snapshot', snapshot });
     await run.share?.();

@@ -4,6 +4,7 @@ import { findTrouble } from '../../live/cluster-checks.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { handOver as transfer } from '../../live/leader-gap.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
+import { compareVersions } from '../../model/version.ts';
 import { Preparation } from './preparation.ts';
 import { awaitRestartCommand, repeatFailedRestart, restartMember } from './restart-member.ts';
 import {
@@ -15,19 +16,18 @@ import {
   type UpgradeEvent,
 } from './upgrade-journal.ts';
 import { restorePrograms } from './roll-back.ts';
+import { nextSoakMs } from './soak.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { UpgradedMembers } from './upgraded-members.ts';
 import { verifyMember } from './verify-member.ts';
-import { judgeWayBack, upgradeRules } from './version-rules.ts';
+import { judgeWayBack } from './version-rules.ts';
 import { pauseUntil, type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 const HAND_OVER_MS = 15_000;
 /** A member list of this age is read again before a member is stopped. */
 const STALE_MS = 500;
-/** Without a soak, a new version has to have run for this long before the last member takes the old one away. */
-const LEAST_TRIAL_MS = 30_000;
 
 /**
  * Restarts the members one at a time in the new version. Progress is read from the cluster before each member, so an
@@ -139,10 +139,6 @@ class Rollout {
     const { plan, run } = this.upgrade;
     const { kind, from, to } = plan;
     if (this.hasPassedNoReturn || from === to || plan.rollBack !== undefined) return;
-    const isFinal = upgradeRules(kind).wayToReturn(plan, to).by !== 'restart';
-    const { longestMs } = this.upgraded;
-    if (isFinal && plan.soakMs === undefined && longestMs > 0 && longestMs < LEAST_TRIAL_MS)
-      await this.waitUntilStable({ watchMs: LEAST_TRIAL_MS - longestMs, after: 'hand-over' });
     if (judgeWayBack(kind, from, to, members.length, members.length).isClosed && !(await run.passNoReturn(name)))
       throw new DeclinedError(`stopped before ${name}, the last member`, 'Run the same command again');
     this.hasPassedNoReturn = true;
@@ -198,7 +194,9 @@ function isNew(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEv
 
 /** A member that has the new version from an unknown run has to pass the checks too, because that run may have failed. */
 function isUnproven(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
-  const isChecked = plan.checkCommands !== undefined || plan.soakMs !== undefined;
+  // On the way back to an older version, the members that have it have never left it.
+  const awaitsSoak = nextSoakMs(plan, events) > 0 && compareVersions(plan.to, plan.from) >= 0;
+  const isChecked = plan.checkCommands !== undefined || plan.soakMs !== undefined || awaitsSoak;
   const isRecorded = events.some(({ event, member: id }) => event === 'upgraded' && id === member.id);
   return isUnfinished(member, events) || (isChecked && plan.only === undefined && !isRecorded);
 }

@@ -129,9 +129,10 @@ export function inheritFaults(earlier: readonly UpgradeEvent[]): NewEvent[] {
     });
 }
 
-/** The snapshot that the operator has given, or else the one that a run has taken. */
+/** The snapshot that a run has taken or was given, or else that of the plan, or else that of the upgrade before it. */
 export function snapshotOf(plan: UpgradePlan, events: readonly UpgradeEvent[]): UpgradeSnapshot | null {
-  return plan.snapshot ?? events.findLast(({ event }) => event === 'snapshot')?.snapshot ?? null;
+  const last = events.findLast(({ event }) => event === 'snapshot');
+  return (last?.cause === undefined ? last?.snapshot : undefined) ?? plan.snapshot ?? last?.snapshot ?? null;
 }
 
 /** Whether an earlier run began to restart this member and did not finish. */

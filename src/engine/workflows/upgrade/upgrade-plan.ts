@@ -53,7 +53,7 @@ export const UPGRADE_PLAN = z.object({
   hookPrepare: shellCommand.exactOptional(),
   /** The operator's checks, which have to pass after each member. */
   checkCommands: z.array(shellCommand).exactOptional(),
-  /** How long each member has to run in the new version before the next one follows. */
+  /** How long each member has to run in the new version before the next one follows. See `soak.ts` for the default. */
   soakMs: z.number().nonnegative().exactOptional(),
   /** Set if only these members are restarted. */
   only: z.array(z.string()).exactOptional(),

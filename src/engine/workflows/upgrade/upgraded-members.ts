@@ -31,12 +31,6 @@ export class UpgradedMembers {
 
   constructor(private readonly upgrade: Upgrade) {}
 
-  /** For how long the first of them has been seen to run. */
-  get longestMs(): number {
-    const now = this.upgrade.run.nowMs();
-    return Math.max(0, ...[...this.watched.values()].map(({ sinceMs }) => now - sinceMs));
-  }
-
   /** Returns the process of the member, if its host names it. */
   async watch(member: LiveMember, list: MemberList): Promise<string | undefined> {
     const { run } = this.upgrade;

@@ -7,6 +7,7 @@ import { operatorCheck } from '../../operations/rehearse/verify.ts';
 import { splitAddress } from '../../system/route.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { hookVariables } from './hooks.ts';
+import { nextSoakMs } from './soak.ts';
 import { addressesBefore, findFault, type NewEvent } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { noteFault, type UpgradedMembers } from './upgraded-members.ts';
@@ -38,9 +39,12 @@ export async function verifyMember(
   const name = nameOf(list, id);
   const [process] = await Promise.all([upgraded.watch(member, list), checkAddresses(upgrade, member, list)]);
   await waitForReplication(upgrade, member, name);
-  const { checkCommands = [], soakMs = 0 } = plan;
-  const watchMs = Math.max(soakMs, findFault(id, run.journal.events)?.probationMs ?? 0);
+  const { checkCommands = [] } = plan;
+  const { events } = run.journal;
+  const watchMs = Math.max(nextSoakMs(plan, events), findFault(id, events)?.probationMs ?? 0);
   if (watchMs > 0 || checkCommands.length > 0) await waitUntilStable(upgrade, { upgraded, watchMs, subject: id });
+  // The wait looks at the processes only now and then, and a soak must not end on a member that has just crashed.
+  if (watchMs > 0) await upgraded.check();
   for (const command of checkCommands) {
     run.progress(`checking ${name}`);
     const env = hookVariables(plan, { id, name, version: plan.from }, run.hosts);

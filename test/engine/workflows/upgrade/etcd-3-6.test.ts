@@ -69,7 +69,7 @@ describe('an upgrade to etcd 3.6, with a stand-in for its servers', () => {
     const root = temporaryDirectory('raft-inspector-upgrade-');
     const plan = planUpgrade(await cluster.memberList(ASK), {
       ...{ planId: crypto.randomUUID(), createdAt: '', tool: '', kind: 'etcd', to: '3.6.12', hookRestart: null },
-      ...{ snapshot: null, overrides: [], connection: {} },
+      ...{ snapshot: null, overrides: ['no-snapshot'], soakMs: 0, connection: {} },
     });
     const journal = UpgradeJournal.open(path.join(root, 'plan.yaml'), plan.planId);
     const restarts: string[] = [];

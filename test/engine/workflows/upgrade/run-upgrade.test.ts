@@ -23,6 +23,7 @@ import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 
 const [OLD, NEW] = ['1.0.0', '1.1.0'];
 const IDS = ['n1', 'n2', 'n3'];
+const WITHOUT_GUARDS = { soakMs: 0, overrides: ['no-snapshot', 'no-lock'] };
 
 function showing(sign: ProcessSign, isBack = true): UpgradeRun['watchPresence'] {
   return async () => ({ sign: async () => sign, isBack: async () => isBack, close: () => undefined });
@@ -81,7 +82,11 @@ describe('a rolling upgrade', () => {
   function planned(rest: Partial<UpgradePlan> = {}): UpgradePlan {
     const facts = { createdAt: '', tool: '', kind: 'native' as const, snapshot: null, overrides: [], connection: {} };
     const planId = crypto.randomUUID();
-    return { ...planUpgrade(cluster.list, { ...facts, planId, to: NEW, hookRestart: null }), ...rest };
+    return {
+      ...planUpgrade(cluster.list, { ...facts, planId, to: NEW, hookRestart: null }),
+      ...WITHOUT_GUARDS,
+      ...rest,
+    };
   }
 
   async function run(plan: UpgradePlan, rest: Partial<UpgradeRun> = {}): Promise<void> {

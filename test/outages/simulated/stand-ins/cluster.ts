@@ -78,6 +78,7 @@ function openCluster(world: World, machines: readonly Machine[]): LiveCluster {
       if (world.product === 'vault' || world.product === 'nomad') throw new UsageError('it has no keys', '');
       return keysOf(findLeader, findAnswering);
     },
+    lockStore: () => (world.product === 'nomad' ? keysOf(findLeader, findAnswering) : null),
     drillKeyStore: () => keysOf(findLeader, findAnswering),
     close: async () => {},
   };

@@ -79,6 +79,8 @@ const NOMAD_NODES = z.array(z.object({ status: z.string(), version: z.string() }
 
 function nomadRight({ path }: Call): string {
   if (path === '/v1/agent/self') return 'a token with agent { policy = "read" }';
+  if (path.startsWith('/v1/var/'))
+    return 'a token with read, write and destroy on the variables raft-inspector/* of the namespace default';
   if (path.startsWith(`${operator}/snapshot`))
     return 'a management token or, in newer releases, one with operator { capabilities = ["snapshot-save"] }';
   return path.startsWith(`${operator}/autopilot/`) ? 'a token with operator { policy = "read" }' : 'a management token';

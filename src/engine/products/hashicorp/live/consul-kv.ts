@@ -7,7 +7,7 @@ import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 import { APIS, parseAnswer } from './api.ts';
 import { type Effect, toDenial, toForeignAnswer } from './failures.ts';
 
-type Ask = (
+export type Ask = (
   what: string,
   path: string,
   request: HttpRequest,

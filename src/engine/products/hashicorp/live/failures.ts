@@ -1,5 +1,5 @@
-import { type InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
-import { NoLeaderError, OutcomeUnknownError, RateLimitedError } from '../../../live/failures.ts';
+import { type InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import { KeysUnavailableError, NoLeaderError, OutcomeUnknownError, RateLimitedError } from '../../../live/failures.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
 import type { Call, HashicorpApi } from './api.ts';
 import { commandText } from '../../../model/command.ts';
@@ -54,6 +54,10 @@ export function toHttpFailure(
       `it redirects to ${String(answer.headers.location ?? 'another address').slice(0, SHOWN_CHARACTERS)} (HTTP ${status})`,
       `Name a server of ${product.title} itself, and not a proxy that asks you to sign in`,
     );
+  const isOfVariable = status >= 500 && call.path.startsWith('/v1/var/');
+  if (isOfVariable && /all servers (?:must|should) be running version/i.test(said)) return noVariables();
+  if (isOfVariable && /keyring|root key|no such key|(?:en|de)crypt/i.test(said))
+    return new KeysUnavailableError(`${what}: ${said}`, 'Check the keyring of Nomad');
   if (/sealed/i.test(said))
     return unreachable(said, `Name another member, or find out why this one is sealed: ${commandText('doctor')}`);
   if (status === 429) {
@@ -72,6 +76,10 @@ export function toHttpFailure(
   if (effect === 'possible' && status >= 500 && !NOT_APPENDED.test(said))
     return new OutcomeUnknownError(`${what}: it may or may not have taken effect (${words})`, SEE_WHO_IS_UP);
   return NOT_FORWARDED.test(said) ? noLeader(words) : unreachable(words, SEE_WHO_IS_UP);
+}
+
+export function noVariables(): UsageError {
+  return new UsageError('Nomad has variables only once all servers run 1.4 or later', '');
 }
 
 export function toDenial(what: string, said: string, product: HashicorpApi, call: Call): RefusedError {

@@ -9,6 +9,7 @@ import type {
   DrillKeyStore,
   KvAccess,
   LiveCluster,
+  LockStore,
   ReplicaComparison,
   SilentMember,
   SnapshotOffer,
@@ -41,6 +42,7 @@ import {
   toNoAnswerFailure,
   type Effect,
 } from './failures.ts';
+import { NomadLock } from './nomad-lock.ts';
 import { findActiveNode, isOpenBao } from './openbao.ts';
 import { compareReplicas } from './replicas.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
@@ -343,6 +345,10 @@ export class HashicorpCluster implements LiveCluster {
       );
     if (this.kind === 'nomad') return new NomadVariables(this.client, this.endpoints, this.named.scope);
     return new VaultSecrets(this.client, this.endpoints, CUBBYHOLE);
+  }
+
+  lockStore(): LockStore | null {
+    return this.kind === 'nomad' ? new NomadLock((...call) => this.askAny(...call)) : null;
   }
 
   close(): Promise<void> {
