@@ -1,6 +1,7 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
 import { parseSize } from './measure.ts';
 import type { Redaction } from '../frame/escape.ts';
+import { UsageError } from '../../engine/errors.ts';
 import { parseDuration } from '../../engine/model/measure-words.ts';
 
 export const FORMATS = ['table', 'json', 'ndjson', 'yaml', 'md'] as const;
@@ -40,6 +41,15 @@ export const retiredFlag = () => Flags.boolean({ hidden: true, summary: 'Accepte
 
 /** A flag with a text value that may be repeated. */
 export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
+
+/** `--check`. An unset variable gives an empty command, which the shell would let pass. */
+export const checkFlag = (summary: string, more: { helpGroup?: string } = {}) =>
+  Flags.string({ ...REPEATABLE, helpValue: '<command>', summary, ...more, parse: refuseEmptyCheck });
+
+async function refuseEmptyCheck(command: string): Promise<string> {
+  if (command.trim() !== '') return command;
+  throw new UsageError('the command is empty, so it would always pass', 'Give a command, or leave the flag out');
+}
 
 /** A flag whose value is a whole number of at least `min`. */
 export const countFlag = (min: number, summary: string, helpValue = '<n>') =>

@@ -2,7 +2,7 @@ import net from 'node:net';
 import { UsageError } from '../../engine/errors.ts';
 import type { AllowedAddress } from '../../engine/sites/cut/cut.ts';
 import { repoRestoreFlags, targetFlags } from '../data/flags.ts';
-import { durationFlag, flagsIn } from './common.ts';
+import { checkFlag, durationFlag, flagsIn } from './common.ts';
 import { rehearsalFlags } from './rehearsal.ts';
 
 const helpGroup = 'RESTORE DRILL';
@@ -14,7 +14,7 @@ export const restoreDrillFlags = {
   before: { ...targetFlags.before, dependsOn: ['repo'] },
   until: { ...targetFlags.until, dependsOn: ['repo'] },
   snapshot: { ...text('<[host:]file>', 'Snapshot to restore, instead of a repository'), exclusive: ['repo'] },
-  check: texts('<command>', "Your own check, with the product's client pointed at the copy"),
+  check: checkFlag("Your own check, with the product's client pointed at the copy", { helpGroup }),
   rto: durationFlag({ helpGroup, summary: 'Longest time from the download to the passed checks (default: 1h)' }),
   rpo: durationFlag({ helpGroup, summary: 'Longest period of writes that may be lost (default with --repo: 24h)' }),
   'allow-address': texts('<host[:port]>', 'Address or network that the copy may reach, such as a key service'),

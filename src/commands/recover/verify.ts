@@ -1,6 +1,6 @@
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
-import { durationFlag, textsFlag } from '../../cli/flags/common.ts';
+import { checkFlag, durationFlag } from '../../cli/flags/common.ts';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { verifyAnswer } from '../../cli/recover/verify-answer.ts';
 import type { VerifyReport } from '../../engine/model/verify-report.ts';
@@ -24,7 +24,7 @@ member answers, and 11 if an endpoint could not be read or a check was not permi
   static override commonFlags = ['host', 'endpoint', 'check', 'timeout'];
   static override args = { plan: planArg };
   static override flags = {
-    check: textsFlag('<command>', 'Your own check: a shell command that exits 0 on success'),
+    check: checkFlag('Your own check: a shell command that exits 0 on success'),
     'check-timeout': durationFlag({ summary: 'Time limit for each --check (default 1m)' }),
     ...caseFlags,
     ...liveFlags,

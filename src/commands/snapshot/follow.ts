@@ -4,12 +4,12 @@ import { readRetention, repoReadFlags, repoWriteFlags, requireRepo, retentionFla
 import { readEncryptionChoice, withWaysOn } from '../../cli/data/storing.ts';
 import { loginFlags, openWatchedCluster } from '../../cli/data/watched-cluster.ts';
 import {
+  checkFlag,
   durationFlag,
   flagsIn,
   givenFlags,
   globalFlags,
   textFlag,
-  textsFlag,
   type Values,
 } from '../../cli/flags/common.ts';
 import { encryptionFlags } from '../../cli/flags/encryption.ts';
@@ -99,10 +99,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     'snapshots-only-every': durationFlag({ summary: 'Use this period instead where no log can be read' }),
     ...retentionFlags,
     'rehearse-every': durationFlag({ summary: 'Prove a restore on a real server this often' }),
-    check: textsFlag(
-      '<command>',
-      "Your own check in each of those proofs, with the product's client pointed at the copy",
-    ),
+    check: checkFlag("Your own check in each of those proofs, with the product's client pointed at the copy"),
     'wal-dir': textFlag('<dir>', 'WAL directory, if it is outside the data directory'),
     interval: durationFlag({ summary: 'Time between two uploads (default 1s)' }),
     standby: Flags.boolean({ summary: 'Wait while another instance is running, and take over when it fails' }),
@@ -198,8 +195,6 @@ function checkFlags(flags: FlagValues, directory: string | undefined): void {
       throw new UsageError(`--${name} is too short`, `Give at least ${SHORTEST_MS[name]}ms`);
   if (flags.check !== undefined && flags['rehearse-every'] === undefined)
     throw new UsageError('--check belongs to the scheduled proofs, and there are none', 'Add --rehearse-every 7d');
-  if (flags.check?.some((command) => command.trim() === ''))
-    throw new UsageError('a --check is empty, so it would always pass', 'Give a command, or leave the flag out');
   if (directory === undefined && flags['wal-dir'] !== undefined)
     throw new UsageError(
       '--wal-dir belongs to a data directory on this machine',

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
-import { givenFlags, REPEATABLE, textFlag, textsFlag, type Values } from '../../cli/flags/common.ts';
+import { checkFlag, givenFlags, REPEATABLE, textFlag, type Values } from '../../cli/flags/common.ts';
 import { keysFrom } from '../../cli/flags/encryption.ts';
 import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
@@ -68,7 +68,7 @@ because the server program is not installed or Vault stayed sealed.`;
     snapshot: Args.string({ description: 'Snapshot file: path or [user@]host:path' }),
   };
   static override flags = {
-    check: textsFlag('<command>', "Your own check, with the product's client pointed at the copy"),
+    check: checkFlag("Your own check, with the product's client pointed at the copy"),
     'retire-check': Flags.string({
       ...REPEATABLE,
       helpValue: '<id>',
