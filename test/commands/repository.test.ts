@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { identifyCheck } from '../../src/engine/workflows/repository/attempts/failed-checks.ts';
 import { ensureBuilt, ROOT, runCli, runJson } from '../helpers/cli.ts';
 import { programMissing, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -51,6 +52,22 @@ describe('a backup repository', () => {
       runCli(next.split(' ').slice(1), { cwd }).stdout,
       /^DONE[^]*the last 6 min; the oldest time that stays/,
     );
+  });
+
+  it('still knows its failed check and what its backups omit', () => {
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/failed-checks.tar.gz')], { cwd });
+    const { code, envelope } = runJson<any>(['doctor', '--repo', 'repo'], { cwd });
+    const detail = (name: string) => envelope.data.protection.checks.find((each: any) => each.name === name).detail;
+    assert.equal(code, 3);
+    assert.deepEqual(detail('restore').match(/The check \w+/g), [`The check ${identifyCheck('false')}`]);
+    assert.match(detail('coverage'), /keys of the v2 API/);
+  });
+
+  it('is never proven by an empty check', () => {
+    for (const words of ['snapshot rehearse', 'snapshot follow', 'drill run restore']) {
+      const { code, stderr } = runCli([...words.split(' '), '--repo', 'repo', '--check', ' '], { cwd });
+      assert.deepEqual([code, /--check: the command is empty/.test(stderr)], [2, true], stderr);
+    }
   });
 
   const WRITTEN_BY_FORMAT_1 = {

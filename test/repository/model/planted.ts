@@ -24,7 +24,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('history/retention.ts', 'isPast(newest, log.timeline, log.end.index) ? 0 : ', ''),
   ],
   'the shipper does not check that its snapshot still exists': [
-    edit('shipping/shipper.ts', '!this.lookout.isRestorable(this.state.history)', 'false'),
+    edit('shipping/shipper.ts', 'this.lookout.findBreak(this.state.history)', 'null'),
   ],
   'a lag that is not known looks fresh': [
     edit('shipping/follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
@@ -86,7 +86,7 @@ export const PLANTED_NEGLECT: Readonly<Record<string, readonly Edit[]>> = {
   ],
   'damage is not recorded': [edit('shipping/read-back.ts', 'await recordDamage(store, { damaged });', '')],
   'the shipper takes no snapshot after damage': [
-    edit('shipping/shipper.ts', '!this.lookout.isRestorable(this.state.history)', 'false'),
+    edit('shipping/shipper.ts', 'this.lookout.findBreak(this.state.history)', 'null'),
   ],
   'listings pass all deleted segments': [
     edit('list-log.ts', 'this.history, this.anchor, before', 'this.history, 0, before'),

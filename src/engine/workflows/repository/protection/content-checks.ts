@@ -22,7 +22,7 @@ export function checkEncryption(catalog: Catalog, isBucket: boolean): DoctorChec
         ]
       : [
           'the backups are not encrypted',
-          'Add --recipient to snapshot follow or snapshot save, or else --no-encryption',
+          'Store the next snapshot with --recipient, or with --no-encryption to accept that',
         ];
   if (isSealed(present.product))
     return { name, ok: null, detail: `${state} by this tool, but the server has sealed its data` };
