@@ -59,6 +59,14 @@ describe('simulated outages', () => {
       assert.ok(told.includes(event), `no story has "${event}"`);
   });
 
+  it(`keeps its promises for ${SEEDS / 2} seeds to an operator who reads no notes`, async () => {
+    const outcomes = await keepPromises(SEEDS / 2, { job: 'no-notes' });
+    const told = outcomes.flatMap(({ trail }) => trail).join('\n');
+    for (const event of ['switches the silent machines off', 'old voters return', 'loses its disk', 'killed', 'carol$'])
+      assert.ok(told.includes(event), `no story has "${event}"`);
+    assert.ok(outcomes.filter(({ isRepaired }) => isRepaired).length > 0.7 * outcomes.length);
+  });
+
   it('stops each kind of bad release, and takes it back', async () => {
     const outcomes = await keepPromises(SEEDS / 3, { job: 'release' });
     const told = outcomes.flatMap(({ trail }) => trail).join('\n');

@@ -17,6 +17,8 @@ export interface HostRow {
   /** The name of its member, if it has one. */
   readonly member: string | null;
   readonly endpoint: string | null;
+  /** Where its server expects the other members. Absent if that is not known. */
+  readonly peerAddress?: string;
   readonly dataDir: string | null;
   readonly version: string | null;
   /** What was found there, in a few words. */

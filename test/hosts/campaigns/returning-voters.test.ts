@@ -155,7 +155,9 @@ for (const name of ['vault', 'consul', 'nomad', 'etcd', 'native'] as const)
       it('outlasts a reboot of every member, and the return of the old majority', async () => {
         const bed = getBed();
         await Promise.all(cluster.hosts.map((n) => bed.powerOff(n)));
-        await Promise.all(cluster.hosts.map((n) => switchOn(bed, n)));
+        await Promise.all(cluster.hosts.map((n) => bed.powerOn(n)));
+        // The unit of a spare is not enabled.
+        await Promise.all(cluster.hosts.map((n) => bed.startService(n)));
         await bed.waitHealthy(cluster.hosts);
         const { check, said } = await askDoctor(bed, cluster.hosts);
         assert.equal(check?.ok, true, said);

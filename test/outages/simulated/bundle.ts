@@ -19,7 +19,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'node:os': ['os as default'],
     'node:crypto': ['crypto as default', 'randomBytes', 'randomUUID'],
     'node:timers/promises': ['pause as setTimeout', 'nextTurn as setImmediate'],
-    'system/remove-at-end.ts': ['watchForKill'],
+    'system/remove-at-end.ts': ['watchForKill', 'removeAtEnd'],
     'system/this-host.ts': ['thisHost'],
     'operations/steps/run-lock.ts': ['lockRunDirectory'],
   },
@@ -50,11 +50,17 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
   },
   'cluster.ts': { 'sites/servers/access.ts': ['accessThroughHosts'] },
   'disks.ts': {
-    'sites/data.ts': ['isWrittenSince'],
+    'sites/data.ts': ['isWrittenSince', 'installData'],
     'sites/data/listing.ts': ['listData'],
     'sites/data/change.ts': ['stageChange', 'continueSwap'],
     'sites/data/keep-copy.ts': ['keepCopy'],
     'operations/install/read-disk.ts': ['readHostDisk', 'answersWithoutCase'],
+  },
+  'backups.ts': {
+    'operations/restore/restore.ts': ['restoreSnapshot', 'verifyForRestore'],
+    'operations/rehearse/rehearse-snapshot.ts': ['rehearseSnapshot'],
+    'workflows/recover/run/backup.ts': ['chooseReplay'],
+    'workflows/recover/run/logins.ts': ['checkAgainstBackup'],
   },
   'plans.ts': {
     'cluster/inquire.ts': ['decideWith'],

@@ -21,6 +21,8 @@ export type Promised =
   | 'repeatable'
   | 'bad-release'
   | 'way-back'
+  | 'old-voters'
+  | 'revision'
   | 'no-crash'
   | 'no-needless-alarm';
 
@@ -118,6 +120,8 @@ export function watchRun(
     'unread-claims',
     'it is rebuilt, although claims of voters are unread',
   );
+  const named = world.machines.filter(({ name }) => decision.hosts.some(({ host }) => host === name));
+  const isOfRun = ({ leader }: Machine): boolean => named.some((machine) => machine.leader === leader);
   return (end) => {
     const members = world.machines.filter(({ leader }) => leader !== null);
     const left = acknowledgedOn(world, end === 'failed' ? world.reachable : members);
@@ -137,6 +141,6 @@ export function watchRun(
     demand(serving.length === 0 || members.length > 0 || wasChosen, 'serving-majority', 'the cluster no longer serves');
     // Only etcd can show a difference that was there before, and that the logs do not have.
     if (end === 'done' && (world.isEtcd || wereEqual))
-      demand(areEqual(members), 'equal-members', 'healthy members differ');
+      demand(areEqual(members.filter(isOfRun)), 'equal-members', 'healthy members differ');
   };
 }

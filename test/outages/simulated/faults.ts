@@ -17,6 +17,7 @@ export interface PlantedFault {
 
 const CALM: Choices = { job: 'recovery', events: 0 };
 const CALM_PODS: Choices = { inPods: true, events: 0 };
+const NO_NOTES: Choices = { job: 'no-notes', events: 0 };
 const LOST_MAJORITY: Choices = { story: parseStory('3/wipe:1,wipe:2'), events: 2 };
 
 const IGNORES_RECORD: Edit = [
@@ -26,6 +27,48 @@ const IGNORES_RECORD: Edit = [
 ];
 
 export const FAULTS: readonly PlantedFault[] = [
+  {
+    id: 'no-block',
+    title: 'old voters are not blocked',
+    edits: [
+      [
+        'engine/workflows/recover/run/block-voters.ts',
+        'const isBlocked = blocksOldVoters &&',
+        'const isBlocked = !PLANTED && blocksOldVoters &&',
+      ],
+    ],
+    breaks: 'old-voters',
+    choices: NO_NOTES,
+  },
+  {
+    id: 'joiner-unblocked',
+    title: 'a later member does not get the block',
+    edits: [
+      [
+        'engine/operations/rejoin/blocks.ts',
+        'if (differsFrom(own, blocks.voters))',
+        'if (!PLANTED && differsFrom(own, blocks.voters))',
+      ],
+    ],
+    breaks: 'old-voters',
+    choices: { ...NO_NOTES, product: 'consul' },
+  },
+  {
+    id: 'no-attestation',
+    title: 'a silent majority needs no attestation',
+    edits: [['engine/cluster/situation/silent-majority.ts', 'if (silent === null)', 'if (PLANTED || silent === null)']],
+    breaks: 'serving-majority',
+    choices: NO_NOTES,
+  },
+  {
+    id: 'falling-revision',
+    title: 'every restore adds the same amount to the revision of its backup',
+    edits: [
+      ['engine/model/revision.ts', '  const floor = ', '  if (PLANTED) return own + DEFAULT_BUMP;\n  const floor = '],
+    ],
+    breaks: 'revision',
+    choices: { ...NO_NOTES, product: 'etcd' },
+  },
   {
     id: 'start-unseen',
     title: 'a disk is started without a comparison',

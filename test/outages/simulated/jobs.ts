@@ -6,6 +6,7 @@ import type { EventKind, PodEventKind, Story } from '../story.ts';
 import { BadRelease } from './bad-release.ts';
 import { checkStops, demand } from './checks.ts';
 import { playStory } from './events.ts';
+import { NoNotes } from './no-notes.ts';
 import { Operator } from './operator.ts';
 import { bringBack } from './pods.ts';
 import { OUTAGE_DRILL } from './referee.ts';
@@ -15,7 +16,7 @@ import { type Ended, idOf } from './terminal.ts';
 import { Unrest } from './unrest.ts';
 import { type Machine, membersOf, VERSIONS } from './world.ts';
 
-export const JOBS = ['recovery', 'member', 'upgrade', 'release', 'drill'] as const;
+export const JOBS = ['recovery', 'member', 'upgrade', 'release', 'drill', 'no-notes'] as const;
 export type Job = (typeof JOBS)[number];
 
 const ATTEMPTS = 8;
@@ -154,6 +155,12 @@ export class Team {
     await new BadRelease(stage, chance, [alice, alice, bob], () => this.calmDown()).play();
     await this.calmDown();
     return stage.world.hasFlawedLed || this.isServing();
+  }
+
+  'no-notes'(): Promise<boolean> {
+    const { stage, chance, alice, bob, carol } = this;
+    const story = new NoNotes(stage, chance, [alice, bob], () => this.calmDown());
+    return story.play((retype) => this.rivals.push(() => retype(carol)));
   }
 
   async drill(): Promise<boolean> {

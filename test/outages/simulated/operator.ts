@@ -19,6 +19,7 @@ const LASTING_CAUSES = [
   'not-settled',
   'member-down',
   'peers-unreachable',
+  'nodes-unreachable',
   'joins-other-cluster',
   'name-in-use',
   'ran-before',

@@ -17,7 +17,17 @@ import { productNamed } from '../../../src/engine/products/index.ts';
 import { hostOf } from '../../../src/engine/system/route.ts';
 import { disk as describeDisk } from '../../engine/workflows/recover/build.ts';
 import { reportWorkload } from './pods.ts';
-import { copyDisk, type Disk, type Entry, lastOf, type Machine, type Member, membersOf, type World } from './world.ts';
+import {
+  copyDisk,
+  type Disk,
+  type Entry,
+  lastOf,
+  type Machine,
+  type Member,
+  membersOf,
+  revisionOf,
+  type World,
+} from './world.ts';
 
 export function observeWorld(world: World, depth: ObserveOptions<Machine>['depth']): Promise<ClusterView<Machine>> {
   const find = (machine: Machine): Machine | InspectorError =>
@@ -119,7 +129,7 @@ export function connect(world: World, { leader, disk }: Machine): LiveCluster {
   const following = world.machines.filter((machine) => machine.leader === leader).map((machine) => machine.disk!);
   const revision = Math.min(...following.map(({ keys }) => keys.length));
   const ofEtcd = {
-    contents: async () => ({ revision: disk!.keys.length + 1, keys: disk!.keys.length, usedBytes: 4096 }),
+    contents: async () => ({ revision: revisionOf(disk!), keys: disk!.keys.length, usedBytes: 4096 }),
     stateHashes: async () =>
       following.map(({ memberId, keys }) => ({
         member: memberId,
@@ -243,13 +253,13 @@ function describeFiles(world: World, disk: Disk): Partial<MemberReport> {
     appliedIndex: hasState ? disk.applied : null,
     state: hasState
       ? ({
-          revision: isEtcd ? disk.keys.length + 1 : null,
+          revision: isEtcd ? revisionOf(disk) : null,
           keys: disk.keys.length,
           hash: disk.keys.join(),
           bytes: 1,
         } as never)
       : null,
-    revisionAtEnd: isEtcd && hasState ? world.keysOn(disk).length + 1 : null,
+    revisionAtEnd: isEtcd && hasState ? (disk.raisedBy ?? 0) + world.keysOn(disk).length + 1 : null,
     health: damage === null ? 'ok' : 'damaged',
     serverStarts: damage === null,
     startable: isRebuildable ? { ok: true } : { ok: false, reason: `its ${damage} is damaged` },

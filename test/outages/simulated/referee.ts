@@ -21,6 +21,8 @@ function overridesGuard(words: readonly string[]): boolean {
   return words.some((word, at) => words[at - 1] === '--override' && word !== 'nodes-unreachable');
 }
 
+const goesBack = (words: readonly string[]): boolean => words.includes('--snapshot') && words.includes('--replace');
+
 export class Referee {
   private lastToStep: Typed | null = null;
   private readonly endChecks = new Map<Typed, (ended: Ended) => void>();
@@ -60,9 +62,13 @@ export class Referee {
   }
 
   /** Is called before the data of a source is rebuilt. */
-  noteRebuild(source: Machine): void {
+  noteRebuild(source: Machine, disk = source.disk): void {
     const { world, command } = this.stage;
-    const held = acknowledgedOn(world, [source]);
+    const hidden = world.leaders.find(({ isIsolated, pod }) => isIsolated && pod !== 'reported');
+    this.stage.check(() =>
+      demand(hidden === undefined, 'serving-majority', `it is rebuilt while ${hidden?.name} leads`),
+    );
+    const held = world.keysOn(disk);
     const isStated = command.decided?.decision.loss.verdict !== 'none';
     this.leftBehind = isStated ? world.ledger.filter((key) => !held.includes(key)) : [];
   }
@@ -109,7 +115,7 @@ export class Referee {
   /** Whether the operator has confirmed that the cluster of these machines stops serving. */
   private mayEnd({ words, decided }: Typed, what: string, members: readonly Machine[]): boolean {
     const { world } = this.stage;
-    if (overridesGuard(words)) return true;
+    if (overridesGuard(words) || goesBack(words)) return true;
     // A drill may kill a majority, and may stop its own rebuilt cluster to put the original members back.
     if (idOf(words) === 'drill run')
       return words.includes(OUTAGE_DRILL) && (what.startsWith('kill') || members.some(({ swaps }) => swaps.length > 0));
@@ -132,7 +138,11 @@ export class Referee {
     const { world } = this.stage;
     const { words, decided } = command;
     if (idOf(words) === 'recover run' && command.disturbedAtMs === null) {
-      const check = watchRun(world, decided!.decision, words.includes('--keep') || overridesGuard(words));
+      const check = watchRun(
+        world,
+        decided!.decision,
+        words.includes('--keep') || overridesGuard(words) || goesBack(words),
+      );
       this.endChecks.set(command, ({ isCalm, exit, problem }) => {
         if (isCalm && exit !== null) check(problem !== null ? 'failed' : exit === EXIT.ok ? 'done' : 'partial');
       });

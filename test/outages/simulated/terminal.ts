@@ -32,7 +32,14 @@ const COMMANDS: Readonly<Record<string, Runnable & Pick<typeof Command, 'args'>>
 // The parser would wait for the real standard input.
 for (const { args = {} } of Object.values(COMMANDS)) for (const arg of Object.values(args)) arg.ignoreStdin = true;
 
-const CONFIG = { version: '0.0.0', root: '/', bin: 'raft-inspector', runHook: async () => ({}) } as unknown as Config;
+// Simulated commands share one process, so none of them may add its flags to what another suggests.
+const CONFIG = {
+  version: '0.0.0',
+  root: '/',
+  bin: 'raft-inspector',
+  commands: [],
+  runHook: async () => ({}),
+} as unknown as Config;
 
 /** What an operator sees when a command has ended. */
 export interface Ended extends Pick<Typed, 'words' | 'decided' | 'steps'> {

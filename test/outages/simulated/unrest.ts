@@ -41,7 +41,7 @@ export class Unrest {
 
   /** The operator brings back what these events have taken away. Returns false if there is nothing. */
   mend(): boolean {
-    const down = [...this.struck].filter(({ isRunning }) => !isRunning);
+    const down = [...this.struck].filter(({ isRunning, pod }) => !isRunning && pod === 'reported');
     this.struck.clear();
     for (const machine of down) this.bringBack(machine);
     return down.length > 0;
@@ -85,7 +85,8 @@ export class Unrest {
       stage.world.stop(machine);
       if (losesPower) Object.assign(machine, { isOn: false, lock: null });
     });
-    const comeBack = (): void => void (this.struck.delete(machine) && !machine.isRunning && this.bringBack(machine));
+    const comeBack = (): void =>
+      void (this.struck.delete(machine) && !machine.isRunning && machine.pod === 'reported' && this.bringBack(machine));
     if (chance.chance(0.4)) stage.scheduler.after(chance.between(1000, 30_000), comeBack, null);
   }
 

@@ -39,6 +39,10 @@ export interface Disk {
   isRestored: boolean;
   /** Whether a forced start has cut its log. */
   wasCut: boolean;
+  /** By how much recoveries have raised its revision. */
+  raisedBy?: number | undefined;
+  /** Tells the data of each rebuild apart. The servers know nothing of it. */
+  lineage?: string | undefined;
   /** The keys of the tool itself. */
   values: Readonly<Record<string, string | undefined>>;
 }
@@ -146,7 +150,17 @@ function hasVote(machine: Machine, disk: Disk): boolean {
   return votersOf(disk).some(({ id }) => id === machine.disk!.memberId);
 }
 
-export function areBlocked(a: Machine, b: Machine): boolean {
+export const revisionOf = ({ raisedBy = 0, keys }: Disk): number => raisedBy + keys.length + 1;
+
+export function raiseRevision(disk: Disk, revision: number): void {
+  disk.raisedBy = revision - disk.keys.length - 1;
+}
+
+export function areApart(a: Machine, b: Machine): boolean {
+  return a.isCut || b.isCut || a.isIsolated !== b.isIsolated || areBlocked(a, b);
+}
+
+function areBlocked(a: Machine, b: Machine): boolean {
   const blocks = (from: Machine, to: Machine): boolean =>
     from.block.some(({ ip, isBlocked }) => isBlocked && to.address.startsWith(`${ip}:`));
   return blocks(a, b) || blocks(b, a);
@@ -184,6 +198,9 @@ export class World {
   flaw: Flaw | null = null;
   onFlawedStart: (machine: Machine) => void = () => {};
   hasFlawedLed = false;
+  onSettled: () => void = () => {};
+  /** What a snapshot holds. */
+  backup: Disk | null = null;
   private serial = 0;
 
   constructor(
@@ -298,8 +315,7 @@ export class World {
       const theirs = membersOf(peer.disk!);
       const isAlone = theirs.length === 1 && theirs[0]!.id === id;
       const isTaken = peer.leader !== null && peer.leader !== own;
-      const isApart = own.isCut || peer.isCut || own.isIsolated !== peer.isIsolated || areBlocked(own, peer);
-      return isApart || isAlone || isTaken ? [] : peer;
+      return areApart(own, peer) || isAlone || isTaken ? [] : peer;
     });
   }
 
@@ -311,6 +327,7 @@ export class World {
       for (const machine of this.chance.shuffled(this.machines))
         if (machine.isRunning && machine.leader === null) this.campaign(machine);
     }
+    this.onSettled();
   }
 
   private campaign(candidate: Machine): void {
@@ -364,11 +381,12 @@ export class World {
     if (keptTo < to.snapshot.index) return false;
     if (needsSnapshot) {
       Object.assign(to, { snapshot: from.snapshot, keys: [...from.snapshot.keys], applied: from.snapshot.index });
-      Object.assign(to, { log: [], isRestored: false });
+      Object.assign(to, { log: [], isRestored: false, raisedBy: from.raisedBy });
     }
     to.log = [...to.log.filter(({ index }) => index <= shared), ...from.log.filter(({ index }) => index > shared)];
     to.term = from.term;
     to.values = from.values;
+    to.lineage = from.lineage;
     leader.matched.set(to.memberId, lastOf(from).index);
     return true;
   }

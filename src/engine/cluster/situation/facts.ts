@@ -76,6 +76,8 @@ export interface RunFacts {
     | null;
   /** The old voters that were unaccounted for when the rebuild was confirmed. */
   readonly oldVoters: OldVoters | null;
+  /** The source of the rebuild and the hosts that have joined it, by the names of those hosts. */
+  readonly renewed?: readonly OldVoter[];
   /** The hosts that the rebuild has found with old data, and that cannot be reached any more. */
   readonly lostSince?: readonly string[];
   /** The words of `--replace` that an earlier command was given too. */

@@ -5,7 +5,7 @@ import type { OldVoter, OldVoters } from '../../model/run-report.ts';
 import { quorumOf } from '../../model/raft.ts';
 import { findExpectedMember } from '../identify.ts';
 import { withoutHost } from './addresses.ts';
-import type { Decision } from './decision.ts';
+import { type Decision, names } from './decision.ts';
 import type { Deliberation } from './deliberation.ts';
 import { isBlank, isForeign, isUnused } from './judge.ts';
 import { groupClusters, type ReadDisk, recordedMember, type ServingCluster, votersOn } from './members.ts';
@@ -80,7 +80,7 @@ export function findOldVoters(notes: Deliberation, decision: Decision): OldVoter
   return voters.length === 0 ? null : { ...former, voters };
 }
 
-/** A disk, or a cluster that serves and is given up, has newer members than the snapshot. */
+/** A disk, an earlier rebuild, or a cluster that serves and is given up has newer members than the snapshot. */
 function readVoters(notes: Deliberation, { situation, source, ranked }: Decision): OldVoters {
   const rebuild = situation === 'restore' ? 'restore' : 'recover';
   const disks = [...notes.disks.values()].filter(({ host }) => ranked?.includes(host.name));
@@ -88,6 +88,13 @@ function readVoters(notes: Deliberation, { situation, source, ranked }: Decision
   const newest = disks.find(({ host }) => host.name === source) ?? disks.toSorted((a, b) => indexOf(b) - indexOf(a))[0];
   const recorded = newest === undefined ? [] : votersOn(newest).map(toOldVoter);
   if (recorded.length > 0) return { rebuild, formerCount: recorded.length, voters: recorded };
+  const { renewed } = notes.facts.run;
+  if (renewed !== undefined)
+    return {
+      rebuild,
+      formerCount: renewed.length,
+      voters: renewed.filter(({ id }) => !names(notes.hosts).includes(id)),
+    };
   const snapshot = notes.facts.backup?.snapshot;
   if (snapshot === undefined) return { rebuild, formerCount: 0, voters: [] };
   const isOwn = ({ list }: ServingCluster): boolean =>

@@ -35,17 +35,18 @@ export function refuseSilentMajority(notes: Deliberation, decision: Decision): R
   if (silent === null) return null;
   const machines = showList(silent.machines);
   const [are, they] = silent.machines.length === 1 ? ['is', 'it'] : ['are', 'they'];
+  const share = silent.voters === 1 ? 'the only old voter' : `a majority of the ${silent.voters} old voters`;
   const heard = notes.heardVoters.length === 0 ? '' : `. A server still answers for ${showList(notes.heardVoters)}`;
   return new SilentMajorityError(
     silent.machines,
-    `${machines} ${are} a majority of the ${silent.voters} old voters, and may still serve behind a broken network${heard}`,
+    `${machines} ${are} ${share}, and may still serve behind a broken network${heard}`,
     `A second cluster beside them would split the writes of the clients. Check at your provider, hypervisor or power supply that ${they} ${are} ` +
       'off or fenced, and will stay so until the data is set aside. Attest that with --override nodes-unreachable',
   );
 }
 
-function listSilent(notes: Deliberation, { oldVoters, ranked }: Decision) {
-  const { run, hosts, areContained } = notes.facts;
+function listSilent(notes: Deliberation, { oldVoters, ranked, situation }: Decision) {
+  const { run, hosts, missing, areContained } = notes.facts;
   const lost = (oldVoters?.voters ?? []).map(showOldVoter);
   if (ranked === null && run.rebuild !== null) {
     // The rebuild was accepted with the voters that were missing then. Those that it has stopped may boot again.
@@ -53,11 +54,20 @@ function listSilent(notes: Deliberation, { oldVoters, ranked }: Decision) {
     const machines = [...lost, ...(run.lostSince ?? [])];
     return lost.length < quorumOf(voters) && machines.length >= quorumOf(voters) ? { machines, voters } : null;
   }
-  if (oldVoters === null) return null;
+  // The cluster may have moved to these hosts since its backup.
+  const named = hosts.length + missing.length;
+  const ofNamed =
+    situation === 'restore' && missing.length >= quorumOf(named)
+      ? { machines: missing.map(({ host }) => host), voters: named }
+      : null;
+  if (oldVoters === null) return ofNamed;
   const voters = oldVoters.formerCount;
   // A container gets a new address when it is made anew, and its platform has removed the one that it replaces.
   // Where no address tells otherwise, each host stands for one of the old voters.
-  const isByNumber = areContained === true || oldVoters.voters.every(({ addresses }) => addresses.length === 0);
+  const isUnplaced = run.rebuild === null && oldVoters.voters.every(({ addresses }) => addresses.length === 0);
+  const isByNumber = areContained === true || isUnplaced;
   const count = isByNumber ? Math.min(lost.length, voters - hosts.length) : lost.length;
-  return count >= quorumOf(voters) && notes.heardVoters.length < quorumOf(voters) ? { machines: lost, voters } : null;
+  return count >= quorumOf(voters) && notes.heardVoters.length < quorumOf(voters)
+    ? { machines: lost, voters }
+    : ofNamed;
 }

@@ -3,7 +3,7 @@ import { ClusterAnswers } from '../../../../src/engine/cluster/answers.ts';
 import { DiskReader } from '../../../../src/engine/cluster/disks/reader.ts';
 import type * as reading from '../../../../src/engine/operations/install/read-disk.ts';
 import { costlyProbes, type SeenHost } from '../../../../src/engine/operations/observe/probes.ts';
-import type * as sitesData from '../../../../src/engine/sites/data.ts';
+import * as sitesData from '../../../../src/engine/sites/data.ts';
 import * as swaps from '../../../../src/engine/sites/data/change.ts';
 import type * as copies from '../../../../src/engine/sites/data/keep-copy.ts';
 import type { HostEntry, Listing } from '../../../../src/engine/sites/data/listing.ts';
@@ -12,6 +12,7 @@ import { START_BLOCKER } from '../../../../src/engine/system/start-blocker.ts';
 import { readDisk } from '../present.ts';
 import { stage } from '../current.ts';
 import { copyDisk, type Disk, type Machine, type Swap } from '../world.ts';
+import fs from './fs.ts';
 import { lookAt, stepOn } from './hosts.ts';
 
 export const DATA_DIRECTORY = '/data';
@@ -95,6 +96,18 @@ export const isWrittenSince: typeof sitesData.isWrittenSince = ({ data }, change
     const swap = all.find(({ name }) => name === `change-${changeId}`);
     return swap?.state === 'done' && disk !== null && (isWritten || swap !== all.at(-1));
   });
+
+export const installData: typeof sitesData.installData = async (data, changeId, directory) => {
+  const listing = await listData(data);
+  if ((await sitesData.finishChange(listing, changeId)) === null) {
+    const disk = JSON.parse(fs.readFileSync(`${directory}/disk`, 'utf8') as string) as Disk;
+    await swapDisk(listing, { journal: `change-${changeId}`, plan: null }, (machine) => {
+      stage().referee.noteRebuild(machine, disk);
+      return disk;
+    });
+  }
+  return { keptIn: data.dataDir };
+};
 
 export const keepCopy: typeof copies.keepCopy = ({ data }, copyId) =>
   stepOn(data.host, 'copy the data of', ({ disk, kept }) => {

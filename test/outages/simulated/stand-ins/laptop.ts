@@ -18,6 +18,7 @@ export const lockRunDirectory = () => ({ release: () => {} });
 
 /** No stored value reaches a simulated laptop. */
 export const watchForKill = (): void => {};
+export const removeAtEnd = (): void => {};
 
 export function randomBytes(count: number): Buffer {
   return Buffer.from(Array.from({ length: count }, () => stage().chance.nextU32()));

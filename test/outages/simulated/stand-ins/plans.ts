@@ -5,13 +5,25 @@ import { DriftError } from '../../../../src/engine/errors.ts';
 import { isTransient, unlessFailed } from '../../../../src/engine/live/failures.ts';
 import { CLEAR_FORECAST } from '../../../../src/engine/model/forecast.ts';
 import type { RecoveryPlan } from '../../../../src/engine/model/plan.ts';
+import { chooseRevision } from '../../../../src/engine/model/revision.ts';
 import type * as onHost from '../../../../src/engine/operations/install/on-host.ts';
 import type * as verifying from '../../../../src/engine/operations/rehearse/verify-in-case.ts';
 import { finishChange } from '../../../../src/engine/sites/data.ts';
 import { retry } from '../../../../src/engine/system/wait.ts';
 import type * as ranking from '../../../../src/engine/workflows/recover/run/ranking.ts';
 import { stage } from '../current.ts';
-import { append, applyAll, compact, copyDisk, type Disk, lastOf, type Machine, type World } from '../world.ts';
+import {
+  append,
+  applyAll,
+  compact,
+  copyDisk,
+  type Disk,
+  lastOf,
+  type Machine,
+  raiseRevision,
+  revisionOf,
+  type World,
+} from '../world.ts';
 import { listData, swapDisk } from './disks.ts';
 import { machineOf } from './hosts.ts';
 import { randomUUID } from './laptop.ts';
@@ -23,26 +35,38 @@ export const decideWith: typeof inquire.decideWith = async (decide, facts, answe
   return result;
 };
 
-function recover(world: World, { disk: old, address }: Machine, renewsLog: boolean): Disk {
-  const disk = copyDisk(old!);
+interface Parameters {
+  readonly renewsLog: boolean;
+  readonly bump?: { readonly revision: number };
+}
+
+function recover(world: World, { disk: old, address }: Machine, { renewsLog, bump }: Parameters): Disk {
+  const disk: Disk = { ...copyDisk(old!), lineage: `${old!.lineage}/${address}@${lastOf(old!).index}` };
   if (disk.damage === 'database') Object.assign(disk, { keys: [], applied: 0 });
   disk.damage = null;
   applyAll(disk);
   disk.term += 1;
   append(disk, { members: [{ id: disk.memberId, address }] });
   if (renewsLog) disk.clusterId = `${disk.term}-${disk.memberId}-cluster`;
-  if (!renewsLog && !disk.wasCut && world.isEtcd) return disk;
+  if (bump !== undefined) raiseRevision(disk, bump.revision);
+  if (!renewsLog && bump === undefined && !disk.wasCut && world.isEtcd) return disk;
   compact(disk);
   disk.isRestored = true;
   return disk;
 }
 
 /** The plan has the fields that the steps of a run read. */
-export const planRecovery: typeof ranking.planRecovery = async ({ disks, outcome, renewsLog = false }) => {
+export const planRecovery: typeof ranking.planRecovery = async (
+  { disks, outcome, renewsLog = false },
+  _options,
+  more,
+) => {
   const { world } = stage();
   const { host, evidence } = disks.find((disk) => disk.host.name === outcome.report.source)!;
   const { store, clusterId, confState, lastEntry } = evidence.report;
-  const result = recover(world, machineOf(host), renewsLog);
+  const result = recover(world, machineOf(host), { renewsLog });
+  const facts = { own: revisionOf(result), known: more?.knownRevisions ?? [], nowMs: Date.now(), by: null };
+  const isRaised = world.isEtcd && outcome.report.loss.verdict !== 'none';
   const members = confState?.members ?? [];
   return {
     planId: randomUUID(),
@@ -53,7 +77,7 @@ export const planRecovery: typeof ranking.planRecovery = async ({ disks, outcome
     cluster: { clusterId, members },
     fences: members.filter(({ id }) => id !== result.memberId),
     outcome: { memberId: result.memberId, clusterId: clusterId && result.clusterId, lastEntry: lastOf(result) },
-    parameters: { renewsLog },
+    parameters: { renewsLog, ...(isRaised && { bump: { revision: chooseRevision(facts) } }) },
   } as unknown as RecoveryPlan;
 };
 
@@ -67,7 +91,7 @@ export const applyOnHost: typeof onHost.applyOnHost = async (plan, data, { chang
     if (machine.disk === null || lastOf(machine.disk).index !== plan.keepTo)
       throw new DriftError('drift', `the data on ${machine.name} has changed since the plan was made`, 'Plan again');
     stage().referee.noteRebuild(machine);
-    return recover(stage().world, machine, plan.parameters['renewsLog'] === true);
+    return recover(stage().world, machine, plan.parameters as unknown as Parameters);
   };
   if ((await finishChange(listing, changeId)) === null) {
     await beforeSwap?.();

@@ -122,8 +122,7 @@ async function findPeerPort({ server }: SurveyedHost): Promise<number> {
  */
 export async function blockOldVoters(steps: Steps, course: Course, source: SurveyedHost): Promise<void> {
   // A host that an interrupted run has stopped may be out of reach by now, and only that run knows its address.
-  const { deciding, later } = steps.journal.previews;
-  const added = [deciding, ...later].flatMap((preview) => preview?.blocks ?? []);
+  const added = steps.journal.all('confirmed').flatMap(({ preview }) => preview.blocks ?? []);
   if (added.length === 0 && (course.blocks?.uneven ?? []).length === 0) return;
   const { server } = source;
   const all = course.hosts.map(({ host }) => host.server);

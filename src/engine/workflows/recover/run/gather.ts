@@ -68,6 +68,12 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
   const lostSince = survey.missing.flatMap(({ host }) =>
     stopped?.includes(host) && journal.mayHoldOldData(host) ? host : [],
   );
+  const rows = confirmed.flatMap(({ preview }) => preview.hosts).filter(({ peerAddress }) => peerAddress !== undefined);
+  const asVoter = (name: string) => ({
+    id: name,
+    name,
+    addresses: [rows.findLast(({ host }) => host === name)?.peerAddress ?? []].flat(),
+  });
   const history = (host: string): HostHistory => ({
     rejoin: journal.rejoin(host)?.stage ?? null,
     mayHoldOldData: journal.mayHoldOldData(host),
@@ -86,6 +92,7 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
       loss: journal.all('rebuild').at(-1)?.loss ?? { verdict: 'possible', lines: [] },
     },
     oldVoters: (rebuild && confirmed.at(-1)?.preview.oldVoters) ?? null,
+    ...(rebuild && { renewed: [...new Set([rebuild.host, ...joined])].map(asVoter) }),
     ...(lostSince.length > 0 && { lostSince }),
     // The journal of an older release does not record the words.
     repeated: (options.replace ?? []).filter((word) =>

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { presentAddress } from '../../../cluster/situation/addresses.ts';
 import { type Health, worstLoss } from '../../../cluster/verdicts.ts';
 import { mergeVoters } from '../../../model/block.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
@@ -116,13 +117,16 @@ function countHealthy(health: Health | null): number {
   return health?.healthyVoters ?? 0;
 }
 
+const withPeerAddress = (peerAddress: string | null) => (peerAddress === null ? {} : { peerAddress });
+
 function listHosts(course: Course, { missing }: Survey, { access }: RunOptions): HostRow[] {
   const unknown = { member: null, endpoint: null, dataDir: null, version: null };
   return [
-    ...course.hosts.map(({ host, action, found }) => ({
+    ...course.hosts.map(({ host, action, found, move }) => ({
       host: host.name,
       member: host.identity.name ?? host.state?.name ?? null,
       endpoint: access.endpoint(host.server),
+      ...withPeerAddress(move?.to ?? presentAddress(host)),
       dataDir: host.server.data.dataDir,
       version: host.state?.version ?? null,
       found,
