@@ -29,7 +29,7 @@ describe('containers on hosts', function () {
     await etcd.lose(first!);
     await etcd.lose(second!);
 
-    const preview = await recover(bed(), [...hosts, '--data-on-hosts']);
+    const preview = await recover(bed(), hosts);
     assert.equal(preview.data.source, 'm3');
     await etcd.assertWhole();
 

@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
 import { type Bed, LAPTOP } from './bed/bed.ts';
 
 /** It is random, because the laptop sees the work tree. */
@@ -26,4 +29,24 @@ export async function digestOfKeys(bed: Bed, n: number): Promise<string> {
 export async function assertNotOnLaptop(bed: Bed, value: string): Promise<void> {
   const found = await bed.tryRoot(LAPTOP, 'grep -rlsF -D skip -e "$1" /home /tmp /var /dev/shm', value);
   assert.equal(found.stdout, '');
+}
+
+/** Overwrites the header of a leaf in the middle of a stopped member's database. */
+export async function breakPage(bed: Bed, n: number): Promise<void> {
+  const db = fs.readFileSync(bed.path(n, '/var/lib/etcd/member/snap/db'));
+  const offsets: number[] = [];
+  for (let at = db.indexOf('filler/2-15'); at !== -1; at = db.indexOf('filler/2-15', at + 1)) offsets.push(at);
+  for (const offset of offsets) {
+    let page = Math.floor(offset / 4096);
+    while (page > 2 && db.readBigUInt64LE(page * 4096) !== BigInt(page)) page--;
+    await bed.root(n, `dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4096 seek=${page} count=1 conv=notrunc`);
+  }
+}
+
+/** Limits both directions of the laptop's link. The hosts reach each other at full speed. */
+export async function limitLink(bed: Bed, mbit: string): Promise<void> {
+  const bridge = fs.readFileSync(path.join(bed.directory, 'pid'), 'utf8').trim();
+  const limit = ['root', 'tbf', 'rate', `${mbit}mbit`, 'burst', '16kb', 'latency', '200ms'];
+  execFileSync('nsenter', ['-t', bridge, '-n', 'tc', 'qdisc', 'replace', 'dev', `port${LAPTOP}`, ...limit]);
+  await bed.root(LAPTOP, 'tc qdisc replace dev eth0 "$@"', ...limit);
 }

@@ -1,30 +1,28 @@
 import assert from 'node:assert/strict';
-import { LAPTOP, useBed } from './bed/bed.ts';
+import { useBed } from './bed/bed.ts';
 import { assertNotOnLaptop, digestOfKeys, fillEtcd, SECRET } from './data-on-hosts-helpers.ts';
 import { recoverRun } from './run-helpers.ts';
 
-describe('recover run with --data-on-hosts', function () {
+describe('recover run with the data on the hosts', function () {
   this.timeout(300_000);
   const theBed = useBed({ product: 'etcd' });
 
-  it('recovers from a small part of the data, rehearses on the host, leaves no value here, and is undone', async () => {
+  it('recovers from parts of the data, compares the values with the log, rehearses on the host, leaves no value here, and is undone', async () => {
     const bed = theBed();
     await bed.put('secret', SECRET, 3);
     await fillEtcd(bed, 3, 20);
     const keys = await digestOfKeys(bed, 3);
     await Promise.all([bed.wipe(1), bed.wipe(2)]);
 
-    const before = bed.traffic(LAPTOP).received;
     const preview = await recoverRun(bed);
     assert.equal(preview.data.situation, 'recover', preview.said);
     assert.match(preview.data.risks.join('\n'), /On etcd-3, .* of member\/snap\/db and member\/wal were not read/);
     assert.doesNotMatch(preview.data.risks.join('\n'), /rehearsal will be skipped/);
     await assertNotOnLaptop(bed, SECRET);
 
-    const result = await recoverRun(bed, ['--data-on-hosts', '--execute', '--confirm', preview.data.confirm]);
-    const received = bed.traffic(LAPTOP).received - before;
+    const result = await recoverRun(bed, ['--execute', '--confirm', preview.data.confirm]);
     assert.deepEqual([result.code, result.data.voters.healthy], [0, 3], result.said);
-    assert.ok(received < 10e6, `${received} bytes were received for a database and a log of 18 MB each`);
+    assert.match(result.data.events.at(-1)?.detail ?? '', /^the stored values agree with entries 1 to \d+ of the log$/);
     const rehearsal = result.data.events.find(({ step }) => step === 'rehearse');
     assert.deepEqual([rehearsal?.status, rehearsal?.host], ['done', 'etcd-3'], result.said);
     await bed.waitHealthy();

@@ -2,6 +2,8 @@
 // in a partial copy of a member, and fetches no more of the database than the log describes.
 import type { Key } from './keys.ts';
 
+const [FIRST_BATCH, MAX_BATCH] = [16, 4096];
+
 /** The way to the parts of a partial copy that are still on their host. */
 export interface CheckLink {
   /** The part of its allowance that the check has used. It stops at 1. Without a limit, this stays 0. */
@@ -60,14 +62,15 @@ export async function readOne<T>(link: CheckLink, reader: () => T): Promise<T> {
   return (await link.readEach([reader]))[0] as T;
 }
 
-/** Runs readers in their order, in growing batches, while the allowance lasts. Returns the results of those that ran. */
-export async function readWhileAllowed<T>(link: CheckLink, readers: readonly (() => T)[]): Promise<T[]> {
+/** Runs readers in their order, in growing batches, for a share of the allowance. Returns the results of those that ran. */
+export async function readWhileAllowed<T>(link: CheckLink, share: number, readers: readonly (() => T)[]): Promise<T[]> {
   const results: T[] = [];
-  for (let count = 16; results.length < readers.length && link.spent < 1;) {
+  const limit = link.spent + share;
+  for (let count = FIRST_BATCH; results.length < readers.length && link.spent < limit;) {
     const before = link.spent;
     results.push(...(await link.readEach(readers.slice(results.length, results.length + count))));
-    const affordable = (count * (1 - link.spent)) / Math.max(link.spent - before, 1e-6);
-    count = Math.ceil(Math.min(4096, 8 * count, Math.max(16, affordable)));
+    const affordable = (count * (limit - link.spent)) / Math.max(link.spent - before, 1e-6);
+    count = Math.ceil(Math.min(MAX_BATCH, 8 * count, Math.max(FIRST_BATCH, affordable)));
   }
   return results;
 }

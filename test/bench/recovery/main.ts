@@ -2,7 +2,6 @@
 // Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--round-trip-ms 80] [--rounds 3] [--steps]
 //   [--kubernetes] [--only doctor,survey,script,on-hosts,full-copy,unrehearsed]
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -11,6 +10,7 @@ import type { RunReport } from '../../../src/engine/model/run-report.ts';
 import { ROOT } from '../../helpers/cli.ts';
 import { type Bed, LAPTOP, type Running, startBed, waitFor } from '../../hosts/bed/bed.ts';
 import { outputOf, readOrEmpty } from '../../hosts/bed/processes.ts';
+import { limitLink } from '../../hosts/data-on-hosts-helpers.ts';
 import { installTool } from '../../hosts/bed/system.ts';
 
 const LOST = [1, 2];
@@ -88,14 +88,6 @@ async function answerOf<T>(running: Running): Promise<T> {
   return JSON.parse(outputOf('the client', await running.ended)) as T;
 }
 
-/** Limits both directions of the laptop's link. The hosts reach each other at full speed. */
-async function limitLink(bed: Bed, mbit: string): Promise<void> {
-  const bridge = fs.readFileSync(path.join(bed.directory, 'pid'), 'utf8').trim();
-  const limit = ['root', 'tbf', 'rate', `${mbit}mbit`, 'burst', '16kb', 'latency', '200ms'];
-  execFileSync('nsenter', ['-t', bridge, '-n', 'tc', 'qdisc', 'replace', 'dev', `port${LAPTOP}`, ...limit]);
-  await bed.root(LAPTOP, 'tc qdisc replace dev eth0 "$@"', ...limit);
-}
-
 /** Makes a new cluster and fills it. Returns the number of its keys. */
 async function fillCluster(bed: Bed, megabytes: number): Promise<number> {
   await bed.reset();
@@ -171,7 +163,9 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
   await watcher.waitForOutput(/watching/);
 
   const peak = { tool: 0, server: 0, heap: 0 };
+  const received: [at: number, bytes: number][] = [];
   const sampler = setInterval(() => {
+    received.push([Date.now(), bed.traffic(LAPTOP).received]);
     const now = laptopMemory(bed);
     for (const name of ['tool', 'server', 'heap'] as const) peak[name] = Math.max(peak[name], now[name]);
   }, 50);
@@ -187,6 +181,7 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
   assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
   if (options.steps && way === 'script') showScriptSteps(output, began);
   else if (options.steps) showSteps(way, (JSON.parse(output) as { data: RunReport }).data, began);
+  const [, early = after.received] = received.find(([at]) => at >= seen.firstWriteAt) ?? [];
   return {
     'first write, s': (seen.firstWriteAt - began) / 1000,
     'full strength, s': (seen.fullStrengthAt - began) / 1000,
@@ -197,6 +192,7 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
     "the survivor's files, MB": dataBytes / 1e6,
     'received by the laptop, MB': (after.received - before.received) / 1e6,
     "the same in % of the survivor's files": (100 * (after.received - before.received)) / dataBytes,
+    'received until the first write, MB': (early - before.received) / 1e6,
     'sent by the laptop, MB': (after.sent - before.sent) / 1e6,
   };
 }

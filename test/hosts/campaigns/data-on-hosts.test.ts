@@ -4,12 +4,13 @@ import fs from 'node:fs';
 import type { Evidence } from '../../../src/engine/model/evidence.ts';
 import { describeStoredValues } from '../../../src/engine/workflows/recover/run/stored-values.ts';
 import { type Bed, LAPTOP, type ProductName, useBed, waitFor } from '../bed/bed.ts';
-import { assertNotOnLaptop, digestOfKeys, fillEtcd, SECRET } from '../data-on-hosts-helpers.ts';
+import { assertNotOnLaptop, breakPage, digestOfKeys, fillEtcd, limitLink, SECRET } from '../data-on-hosts-helpers.ts';
 import { assertControlPlaneWorks, deploy, KUBEADM_BED, reinstall, revisionOf } from '../kubeadm-helpers.ts';
 import { recover } from '../recover-product.ts';
 import { previewAndExecute, recoverRun, type RunResult } from '../run-helpers.ts';
 
 const FLAG = '--data-on-hosts';
+const FULL_COPY = '--no-data-on-hosts';
 const DIGESTS = 'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum';
 
 const DROP_IN =
@@ -23,18 +24,6 @@ async function nextOf(bed: Bed, line: string): Promise<string> {
 
 function rehearsalOf({ data }: Pick<RunResult, 'data'>) {
   return data.events.findLast(({ step }) => step === 'rehearse');
-}
-
-/** Overwrites the header of a leaf in the middle of a stopped member's database. */
-async function breakPage(bed: Bed, n: number): Promise<void> {
-  const db = fs.readFileSync(bed.path(n, '/var/lib/etcd/member/snap/db'));
-  const offsets: number[] = [];
-  for (let at = db.indexOf('filler/2-15'); at !== -1; at = db.indexOf('filler/2-15', at + 1)) offsets.push(at);
-  for (const offset of offsets) {
-    let page = Math.floor(offset / 4096);
-    while (page > 2 && db.readBigUInt64LE(page * 4096) !== BigInt(page)) page--;
-    await bed.root(n, `dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4096 seek=${page} count=1 conv=notrunc`);
-  }
 }
 
 describe('recover run with --data-on-hosts on etcd', function () {
@@ -59,6 +48,13 @@ describe('recover run with --data-on-hosts on etcd', function () {
 
   it('meets damage that it has not read in the rehearsal, and then rebuilds the database from all of the data', async () => {
     const bed = theBed();
+    // The first comparison with the log must not reach the broken page.
+    await bed.reset();
+    await bed.put('secret', SECRET, 3);
+    await fillEtcd(bed, 3, 12);
+    keys = await digestOfKeys(bed, 3);
+    await Promise.all([bed.wipe(1), bed.wipe(2)]);
+    await limitLink(bed, '20');
     await bed.stopService(3);
     await breakPage(bed, 3);
     const before = await bed.root(3, DIGESTS);
@@ -94,9 +90,9 @@ describe('recover run with --data-on-hosts on etcd', function () {
     await assertRecovered(result);
   });
 
-  it('keeps a full copy without the flag, and prints a command that removes it', async () => {
+  it('keeps a full copy with --no-data-on-hosts, and prints a command that removes it', async () => {
     const bed = theBed();
-    const result = await previewAndExecute(bed, 'recover');
+    const result = await previewAndExecute(bed, 'recover', [FULL_COPY]);
     await assertRecovered(result);
     await assert.rejects(assertNotOnLaptop(bed, SECRET));
     const caseDir = bed.laptopPath(result.data.caseDir);
@@ -163,10 +159,10 @@ describe('recover run with --data-on-hosts on etcd', function () {
   });
 
   for (const [first, second] of [
-    [[FLAG], []],
-    [[], [FLAG]],
+    [[], [FULL_COPY]],
+    [[FULL_COPY], []],
   ])
-    it(`continues a run ${first!.length > 0 ? 'with' : 'without'} the flag in the other way`, async () => {
+    it(`continues a run ${first!.length > 0 ? 'with' : 'without'} a full copy in the other way`, async () => {
       const bed = theBed();
       const { confirm } = (await recoverRun(bed)).data;
       const execute = ['--execute', '--confirm', confirm];

@@ -42,7 +42,7 @@ export interface ChangedRow {
 /** How a db with sound pages differs from the log. */
 export interface Differences {
   changedRows: ChangedRow[];
-  /** It is looked for only if no row is changed. */
+  /** It is looked for only if no row resembles a put, and then explains the others. */
   lostWrite: LostWrite | null;
 }
 
@@ -92,7 +92,8 @@ export function compareRows(
   const suspects = isUnbroken && puts.size > 0 ? rows.findSuspects(lastDoubtful, reader.keptKeys) : [];
   const hasUnusedPuts: PutUse = (digest) => rows.hasUnusedPuts(digest);
   const changedRows = suspects.length === 0 ? [] : judge(suspects, findHalves(suspects, db, records, hasUnusedPuts));
-  return { changedRows, lostWrite: changedRows.length === 0 ? search.finish() : null, hasUnusedPuts };
+  const lostWrite = changedRows.every(({ index }) => index === null) ? search.finish() : null;
+  return { changedRows: lostWrite === null ? changedRows : [], lostWrite, hasUnusedPuts };
 }
 
 /** Whether the log has more puts with this digest than the db has rows. */

@@ -101,6 +101,7 @@ async function fetchRows(bolt: BoltFile, wanted: number, link: CheckLink): Promi
   const leaves = (await readOne(link, () => bucket?.listLeaves(boltCounter(first)) ?? [])).reverse();
   const { length } = await readWhileAllowed(
     link,
+    1 - LOG_SHARE,
     leaves.map(({ read }) => read),
   );
   if (length === leaves.length) return first;

@@ -27,6 +27,7 @@ export const compareVaultValues: CompareValues = async (directory, link) => {
   const writes = listComparable(applied, replay).sort(([, a], [, b]) => b.index - a.index);
   const differs = await readWhileAllowed(
     link,
+    1,
     writes.map((write) => () => differsFromLog(bucket, write)),
   );
   const keys = writes.filter((_, at) => differs[at]).map(([key]) => key);

@@ -1,16 +1,15 @@
 // The real server is the first to read all pages of a source that stayed on its host. If it ends on them, the original
 // files go back, and the next command fetches and judges all of them.
-import { InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
+import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { journalsOf, undoDataChange } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { HostError } from '../../../sites/host.ts';
 import { undoSettingsChange } from '../../../sites/platforms.ts';
+import { ServerEndedError } from '../../../operations/restart/start-server.ts';
 import { disksOf } from './disks.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
-
-const ASK_MS = 2000;
 
 /** Takes a failed start back if the server is proven never to have served. Returns the error to report. */
 export async function takeBackStart(
@@ -19,14 +18,13 @@ export async function takeBackStart(
   { changeId, plan }: { readonly changeId: string; readonly plan: RecoveryPlan | null },
   error: unknown,
 ): Promise<unknown> {
-  // A server that was not started, that is slow or that waits for its keys has shown nothing about its data.
-  const isOpen = [HostError, RefusedError, UnreachableError].some((kind) => error instanceof kind);
-  if (!(error instanceof InspectorError) || isOpen || plan?.partlyRead === undefined) return error;
   const { journal, options, gate } = steps;
   const { server, name } = source;
+  const isRehearsed = journal.events.findLast(({ step }) => step === 'rehearse')?.status === 'done';
+  // After a rehearsal, the data is not the cause, and the next command only has to start the server.
+  if (!(error instanceof InspectorError) || !hasEnded(error) || plan?.partlyRead === undefined || isRehearsed)
+    return error;
   if (journal.sinceRebuild('serving').length > 0) return error;
-  const { state } = await options.access.ask(server, ASK_MS);
-  if (state !== 'closed' && state !== 'silent') return error;
   await steps.stop([source], { kind: 'idle', server, access: options.access });
   const isBegun = journalsOf(await listData(server.data), changeId).undo !== undefined;
   if (!isBegun && (await mayHaveServed(steps, source, plan))) return error;
@@ -40,6 +38,12 @@ export async function takeBackStart(
   );
   const advice = `The original files are back on ${name}. The next run fetches and checks all of them, and chooses anew`;
   return Object.assign(error, { hint: `${error.hint}. ${advice}` });
+}
+
+/** A server that was not started, that is slow or that waits for its keys has shown nothing about its data. */
+function hasEnded(error: InspectorError): boolean {
+  const isOpen = [HostError, RefusedError, UnreachableError, CheckFailedError].some((kind) => error instanceof kind);
+  return error instanceof ServerEndedError || !isOpen;
 }
 
 /** A leader appends an entry before it serves. A log that cannot be read proves nothing. */
