@@ -104,7 +104,9 @@ export function watchRun(
   wasChosen: boolean,
 ): (end: 'done' | 'partial' | 'failed') => void {
   const held = acknowledgedOn(world, world.reachable);
-  const serving = world.machines.filter(({ leader }) => leader !== null && acknowledgedOn(world, [leader]).length > 0);
+  const named = world.machines.filter(({ name }) => decision.hosts.some(({ host }) => host === name));
+  const isOfRun = ({ leader }: Machine): boolean => named.some((machine) => machine.leader === leader);
+  const serving = world.machines.filter((each) => each.leader !== null && isOfRun(each) && acknowledgedOn(world, [each.leader]).length > 0);
   const clusters = Math.max(1, world.leaders.length);
   const wereEqual = areEqual(serving) && world.machines.every(followsFromLog);
   const stopsAll =
@@ -120,8 +122,6 @@ export function watchRun(
     'unread-claims',
     'it is rebuilt, although claims of voters are unread',
   );
-  const named = world.machines.filter(({ name }) => decision.hosts.some(({ host }) => host === name));
-  const isOfRun = ({ leader }: Machine): boolean => named.some((machine) => machine.leader === leader);
   return (end) => {
     const members = world.machines.filter(({ leader }) => leader !== null);
     const left = acknowledgedOn(world, end === 'failed' ? world.reachable : members);

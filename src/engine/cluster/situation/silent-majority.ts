@@ -40,7 +40,7 @@ export function refuseSilentMajority(notes: Deliberation, decision: Decision): R
   return new SilentMajorityError(
     silent.machines,
     `${machines} ${are} ${share}, and may still serve behind a broken network${heard}`,
-    `A second cluster beside them would split the writes of the clients. Check at your provider, hypervisor or power supply that ${they} ${are} ` +
+    `A second cluster would split the writes of the clients. Check at your provider, hypervisor or power supply that ${they} ${are} ` +
       'off or fenced, and will stay so until the data is set aside. Attest that with --override nodes-unreachable',
   );
 }
