@@ -237,7 +237,12 @@ export function describeRestoreDrill(product: Product, depth: 'short' | 'full'):
     if (product !== 'vault') return;
 
     it('has a control: without the cut, the same backup reaches production and revokes the lease', async () => {
-      const result = await previewAndExecute(bed, 'restore', [...source, '--override', 'joins-other-cluster'], SPARES);
+      const result = await previewAndExecute(
+        bed,
+        'restore',
+        [...source, '--override', 'joins-other-cluster', '--override', 'original-serves'],
+        SPARES,
+      );
       await waitFor(`a call of the copy\n${result.said}`, () => listCallers().some((each) => !isProduction(each)));
       const counts = await readCounters();
       console.log(`      packets at production and at the backend: ${counts.join(', ')}`);

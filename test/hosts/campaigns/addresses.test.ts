@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
 import { type Bed, useBed } from '../bed/bed.ts';
 import { ownFlags } from '../recover-product.ts';
-import { assertFullStrength, assertSurvivesRestart, previewAndExecute, recoverRun, writeKeys } from '../run-helpers.ts';
+import {
+  assertFullStrength,
+  assertSurvivesRestart,
+  ATTESTED,
+  previewAndExecute,
+  recoverRun,
+  writeKeys,
+} from '../run-helpers.ts';
 
 function packData(bed: Bed, n: number): Promise<string> {
   return bed.root(n, 'tar -C "$1" --sparse -czf - . | base64', bed.installer.dataDir);
@@ -27,9 +34,9 @@ async function moveDisk(bed: Bed, from: number, to: number): Promise<void> {
 }
 
 async function recoverOn(bed: Bed, hosts: readonly number[], keys: Record<string, string>) {
-  const preview = await recoverRun(bed, ownFlags(bed), hosts);
+  const preview = await recoverRun(bed, [...ownFlags(bed), ...ATTESTED], hosts);
   assert.deepEqual([preview.code, preview.data.situation], [0, 'recover'], preview.said);
-  const flags = [...ownFlags(bed), '--execute', '--confirm', preview.data.confirm];
+  const flags = [...ownFlags(bed), ...ATTESTED, '--execute', '--confirm', preview.data.confirm];
   const result = await recoverRun(bed, flags, hosts);
   await assertFullStrength(bed, result, keys, hosts);
   await assertSurvivesRestart(bed, keys, hosts);

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import type { DrillRecord } from '../../../src/engine/model/drill-record.ts';
 import type { Envelope } from '../../helpers/cli.ts';
 import { type Bed, type Running, useBed, waitFor } from '../bed/bed.ts';
-import { writeKeys } from '../run-helpers.ts';
+import { ATTESTED, writeKeys } from '../run-helpers.ts';
 
 const SPARES = [4, 5, 6];
 const MARKER = 'only-production-has-this';
@@ -161,7 +161,18 @@ describe('the guards of drill run restore', function () {
 
   it('gives way to a real recovery, which the next drill leaves alone', async () => {
     await killWhileChecking();
-    const recover = ['recover', 'run', ...bed.hostFlags(SPARES), '--repo', 'repo', '--identity', 'key.txt'];
+    const recover = [
+      'recover',
+      'run',
+      ...bed.hostFlags(SPARES),
+      '--repo',
+      'repo',
+      '--identity',
+      'key.txt',
+      ...ATTESTED,
+      '--override',
+      'original-serves',
+    ];
     const { data, said } = await type<{ confirm: string; situation: string; risks: string[] }>(recover, 0);
     assert.equal(data.situation, 'restore', said);
     assert.match(data.risks.join('\n'), /unfinished restore drill/);
@@ -194,7 +205,7 @@ describe('the guards of drill run restore', function () {
     for (const n of SPARES) await bed.wipe(n);
     await killWhileChecking();
     if (hosts.includes(3)) await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
-    const recover = ['recover', 'run', ...bed.hostFlags(hosts)];
+    const recover = ['recover', 'run', ...bed.hostFlags(hosts), ...ATTESTED];
     const { data } = await type<{ confirm: string; situation: string }>(recover, 0);
     await type([...recover, '--execute'], 2);
     await type([...recover, '--execute', '--confirm', data.confirm], 0);

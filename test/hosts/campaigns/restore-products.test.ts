@@ -76,11 +76,14 @@ describe('recover run --snapshot beside the original Vault', function () {
   it('refuses hosts whose retry_join names the original, and warns with the override', async () => {
     const saved = await bed().cli(['snapshot', 'save', ...bed().hostFlags([1]), '-o', 'night.snap']);
     assert.equal(saved.code, 0, saved.stdout + saved.stderr);
-    const refused = await recoverRun(bed(), ['--snapshot', 'night.snap'], [2, 3]);
+    const beside = await recoverRun(bed(), ['--snapshot', 'night.snap'], [2, 3]);
+    assert.deepEqual([beside.code, beside.error?.rule], [4, 'original-serves'], beside.said);
+    const copy = ['--snapshot', 'night.snap', '--override', 'original-serves'];
+    const refused = await recoverRun(bed(), copy, [2, 3]);
     assert.equal(refused.code, 4, refused.said);
     assert.match(refused.said, /retry_join on vault-3 leads to \S+:8200, where another cluster answers/);
 
-    const warned = await recoverRun(bed(), ['--snapshot', 'night.snap', '--override', 'joins-other-cluster'], [2, 3]);
+    const warned = await recoverRun(bed(), [...copy, '--override', 'joins-other-cluster'], [2, 3]);
     assert.equal(warned.code, 0, warned.said);
     assert.match(warned.data.risks.join(), /another cluster answers/);
   });

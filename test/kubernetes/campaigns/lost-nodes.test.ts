@@ -19,15 +19,17 @@ describe('a StatefulSet on three nodes', function () {
 
   async function assertRefused(operator: Operator, hint: RegExp): Promise<Answer> {
     const answer = await operator.run('recover run');
-    assert.deepEqual([answer.exit.code, answer.findings[0]?.rule], [4, 'nodes-unreachable'], answer.said);
-    assert.match(answer.findings[0]?.fix ?? '', hint, answer.said);
+    const [conflict] = answer.findings;
+    assert.deepEqual([answer.exit.code, answer.error?.rule ?? conflict?.rule], [4, 'nodes-unreachable'], answer.said);
+    assert.match(answer.error?.hint ?? conflict?.fix ?? '', hint, answer.said);
     await operator.assertNothingLeft();
     return answer;
   }
 
   /** Follows the refusal, and returns the command's flags and its answer. */
   async function rebuild(operator: Operator): Promise<{ execute: string[]; partial: Answer }> {
-    await assertRefused(operator, /switch those machines off.*--override nodes-unreachable/);
+    const { next } = await assertRefused(operator, /switch those machines off.*--override nodes-unreachable/);
+    assert.match(next[0]!, /--override nodes-unreachable.* --execute --confirm /);
     await onLost((n) => bed().powerOff(n));
     const execute = await operator.preview('recover', ...ATTESTED);
     const partial = await operator.run('recover run', ...execute);
@@ -49,8 +51,8 @@ describe('a StatefulSet on three nodes', function () {
     const resources = 'statefulsets,pods,pods/exec,pods/portforward,configmaps,persistentvolumeclaims,leases';
     await operator.workload.kubectl('create', 'role', 'own', '--verb=*', `--resource=${resources}`);
     await operator.workload.kubectl('create', 'rolebinding', 'own', '--role=own', `--user=${LIMITED_USER}`);
-    const { findings, said } = await operator.run('recover run', '--context', LIMITED_USER);
-    assert.equal(findings[0]?.rule, 'nodes-unreachable', said);
+    const { error, said } = await operator.run('recover run', '--context', LIMITED_USER);
+    assert.equal(error?.rule, 'nodes-unreachable', said);
   });
 
   const SHAPES: ['etcd' | 'vault', WorkloadOptions][] = [

@@ -106,7 +106,9 @@ export function watchRun(
   const held = acknowledgedOn(world, world.reachable);
   const named = world.machines.filter(({ name }) => decision.hosts.some(({ host }) => host === name));
   const isOfRun = ({ leader }: Machine): boolean => named.some((machine) => machine.leader === leader);
-  const serving = world.machines.filter((each) => each.leader !== null && isOfRun(each) && acknowledgedOn(world, [each.leader]).length > 0);
+  const serving = world.machines.filter(
+    (each) => each.leader !== null && isOfRun(each) && acknowledgedOn(world, [each.leader]).length > 0,
+  );
   const clusters = Math.max(1, world.leaders.length);
   const wereEqual = areEqual(serving) && world.machines.every(followsFromLog);
   const stopsAll =

@@ -205,7 +205,7 @@ export class Repair {
       const { failuresTolerated } = listMembers(world, odd[0]!.leader!);
       return odd.length <= failuresTolerated ? { ...flags, replace: odd.map(({ name }) => name) } : null;
     }
-    const [, flag, word = ''] = /(?:add|with) --(keep|override|replace) ([\w<>-]+)/.exec(refusal.hint) ?? [];
+    const [, flag, word = ''] = /add --(keep|override|replace) ([\w<>-]+)/.exec(refusal.hint) ?? [];
     if (flag === 'override') return { ...flags, overrides: [...new Set([...flags.overrides, word])] };
     if (flag === 'replace') return { ...flags, replace: [...new Set([...flags.replace, word])] };
     if (flag !== 'keep') return flags;

@@ -41,7 +41,7 @@ export function refuseSilentMajority(notes: Deliberation, decision: Decision): R
     silent.machines,
     `${machines} ${are} ${share}, and may still serve behind a broken network${heard}`,
     `A second cluster would split the writes of the clients. Check at your provider, hypervisor or power supply that ${they} ${are} ` +
-      'off or fenced, and will stay so until the data is set aside. Attest that with --override nodes-unreachable',
+      'off or fenced, and will stay so until the data is set aside. Then attest that: add --override nodes-unreachable',
   );
 }
 

@@ -1,5 +1,6 @@
 // Keeps the old voters away from a rebuilt cluster, and keeps that block the same on all members.
 import { presentAddress } from '../../../cluster/situation/addresses.ts';
+import { RefusedError } from '../../../errors.ts';
 import { isLoopback, isWildcard } from '../../../live/client-listener.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { type BlockedVoter, mergeVoters, showVoter } from '../../../model/block.ts';
@@ -56,7 +57,10 @@ export async function planBlocks(
     const others = voters.filter(({ ip }) => !ips.includes(ip));
     return (await forecastBlock(host.server, others, options)) ?? [];
   };
-  const obstacles = await settleAll([source ?? [], joiners].flat().map(forecastOn));
+  const obstacles = await settleAll([
+    ...[source ?? [], joiners].flat().map(forecastOn),
+    refuseBesideEarlier(course, found?.voters ?? [], options),
+  ]);
   const uneven = (found === null ? [] : listUneven(found))
     .map(({ host }) => host.name)
     .filter((name) => names(members).includes(name));
@@ -65,6 +69,34 @@ export async function planBlocks(
       ? []
       : [`The block of old voters on ${showList(uneven)} is not as the members require. The run puts it right.`];
   return { blocks: { added, uneven }, forecast: { obstacles: obstacles.flat(), warnings } };
+}
+
+/** The voters that an earlier recovery has left behind are in no disk or backup of this cluster. */
+async function refuseBesideEarlier(course: Course, earlier: readonly BlockedVoter[], { overrides }: RunOptions) {
+  const isNew = course.source !== null && course.ranked !== null && !course.renewsLog;
+  if (!isNew || earlier.length === 0 || overrides?.includes('original-serves') === true) return [];
+  const named = (await settleAll(course.hosts.map(({ host }) => listIps(asJoiner(host))))).flat();
+  const running = await findRunning(
+    course,
+    earlier.filter(({ ip }) => !named.includes(ip)),
+  );
+  if (running.length === 0) return [];
+  return new RefusedError(
+    'original-serves',
+    `the cluster that an earlier recovery has left behind may serve again: a server answers on ${showList(running.map(showVoter))}`,
+    'It may hold newer writes. Name its hosts too, or stop its servers. To build a cluster beside it, add --override original-serves',
+  );
+}
+
+/** The voters that were out of reach, and whose peer port takes connections from the source now. */
+async function findRunning(course: Course, voters: readonly BlockedVoter[]): Promise<BlockedVoter[]> {
+  const [source] = hostsWith(course, 'recover', 'restore');
+  if (source === undefined) return [];
+  const asked = voters.filter(({ kind }) => kind === 'lost');
+  const answers = await Promise.all(
+    asked.map(({ ip, port }) => unlessFailed(source.server.host.reach(joinAddress(ip, port), REACH_MS))),
+  );
+  return asked.filter((_, at) => answers[at] === 'open');
 }
 
 /** The old voters that the run does not reach, and the hosts that keep their old data until their turn to join. */
@@ -155,13 +187,7 @@ export async function evenOutBlocks(steps: Steps, course: Course): Promise<void>
 
 /** Asks the old voters again at the end of a run. Returns a warning if one of them has come back in the meantime. */
 export async function describeReturnedVoters(course: Course): Promise<string[]> {
-  const [source] = hostsWith(course, 'recover', 'restore');
-  const asked = (course.blocks?.added ?? []).filter(({ kind }) => kind === 'lost');
-  if (source === undefined) return [];
-  const answers = await Promise.all(
-    asked.map(({ ip, port }) => unlessFailed(source.server.host.reach(joinAddress(ip, port), REACH_MS))),
-  );
-  const back = asked.filter((_, at) => answers[at] === 'open').map(showVoter);
+  const back = (await findRunning(course, course.blocks?.added ?? [])).map(showVoter);
   if (back.length === 0) return [];
   return [
     `Old voters have come back during this run: ${showList(back)}. ` +
