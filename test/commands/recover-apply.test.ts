@@ -60,7 +60,7 @@ describe('recover apply, status, undo', function () {
       unpackMember('etcd/acked-beyond-commit-34', 'n1'),
       path.join(root, 'etcd'),
     ]);
-    assert.equal(run('recover', 'plan', 'n1=etcd').code, 0);
+    assert.equal(run('recover', 'plan', 'n1=etcd', '--bump-revision', '0').code, 0);
     plan = JSON.parse(fs.readFileSync(path.join(root, 'case-8c6d8b45', 'plan.json'), 'utf8')) as RecoveryPlan;
     name = plan.planId.slice(0, 6);
   });

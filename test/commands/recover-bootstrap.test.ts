@@ -67,10 +67,10 @@ describe('recover bootstrap', function () {
     const again = JSON.parse(bootstrap(['n1', '--new-cluster-id', 'new', '--json']).stdout) as {
       data: BootstrapReport;
     };
-    assert.deepEqual(
-      { ...again.data.plan, createdAt: '', digest: '', evidence: [], doubt: null },
-      { ...shown.data.plan, createdAt: '', digest: '', evidence: [], doubt: null },
-    );
+    // The raised revision follows the clock.
+    const timeless = (plan: BootstrapReport['plan']): string =>
+      JSON.stringify({ ...plan, createdAt: '', digest: '', evidence: [], doubt: null }).replaceAll(/\b\d{15}\b/g, '');
+    assert.equal(timeless(again.data.plan), timeless(shown.data.plan));
     fs.mkdirSync(path.join(work, 'case-8c6d8b45'));
     fs.writeFileSync(path.join(work, 'case-8c6d8b45/plan.json'), planText(shown.data.plan));
     const ran = bootstrap(['n1', '--new-cluster-id', 'new', '--execute', '--confirm', '8c6d8b45', '--json']);
@@ -104,7 +104,7 @@ describe('recover bootstrap', function () {
     const { report } = readerFor(path.join(work, 'n1'), 'n1').read(path.join(work, 'n1'), {});
     assert.deepEqual(
       [report.confState?.voters, report.lastEntry, report.hardState.commitIndex, report.health],
-      [[report.memberId], { term: 2, index: 557 }, 557, 'ok'],
+      [[report.memberId], { term: 2, index: 555 }, 555, 'ok'],
     );
     const again = bootstrap(['n1', '--execute', '--confirm', '8c6d8b45']);
     assert.equal(again.code, 4);

@@ -26,7 +26,7 @@ describe('recover plan', function () {
   it('shows the whole plan on one screen, keeps it in a case, and writes nothing else', () => {
     survivor();
     const before = treeFingerprint(path.join(work, 'n1'), 'bytes');
-    const ran = recover('plan', work, ['n1']);
+    const ran = recover('plan', work, ['n1', '--bump-revision', '0']);
     assert.equal(ran.code, 0, ran.stderr);
     const id = /^PLAN ([0-9a-f]{6}) /.exec(ran.stdout)?.[1] ?? '';
     const lines = ran.stdout.replaceAll(id, '5c2e91').replaceAll(work, '/w').split('\n');

@@ -121,7 +121,7 @@ describe('recover rehearse and recover verify', function () {
     assert.equal(data.verdict, 'verified');
     assert.deepEqual(
       data.checks.map((check) => check.ok),
-      Array.from({ length: 8 }, () => true),
+      Array.from({ length: 9 }, () => true),
       JSON.stringify(data.checks),
     );
     assert.match(data.checks.find((check) => check.name === 'state hash')?.detail ?? '', /as rehearsed/);

@@ -25,12 +25,12 @@ describe('a rehearsal of etcd on a stand-in for its host', function () {
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   /** @param isRecovered If false, the staged files are the old ones, which still need the two other members. */
-  async function rehearse(minor: EtcdMinor, name: string, isRecovered: boolean) {
+  async function rehearse(minor: EtcdMinor, name: string, isRecovered: boolean, bumpRevision: number | null = null) {
     const data = dataOn(copyWithoutReserve(unpackMember(name, 'n1'), path.join(root, 'data')));
     const server = { host: data.host, product: productNamed('etcd'), program: [`${etcdBinaries(minor)}/etcd`] };
     const [before, listing] = [readFiles(data.dataDir), await listData(data)];
     const options = { caseDir: root, changeId: 'a', partial: new PartialCopy(path.join(root, 'copy'), SMALL_LIMITS) };
-    const plan = await planFromCopy(data, root, options.partial, {});
+    const plan = await planFromCopy(data, root, options.partial, { bumpRevision });
     const built = isRecovered
       ? await buildAhead(plan, data, options)
       : { directory: options.partial.directory, files: [] };
@@ -55,7 +55,7 @@ describe('a rehearsal of etcd on a stand-in for its host', function () {
     });
 
   it('fails on damage in a part of the log that was not read', async () => {
-    const { verdict, detail } = await rehearse('3.5', 'etcd/bit-flip-3516', true);
+    const { verdict, detail } = await rehearse('3.5', 'etcd/bit-flip-3516', true, 0);
     assert.deepEqual([verdict, /crc mismatch/.test(detail)], ['fail', true], detail);
   });
 

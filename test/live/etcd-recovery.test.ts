@@ -110,7 +110,7 @@ describe('live: real etcd clusters that lost their quorum', function () {
       const held = keysInLog(survivor.directory);
       const kept = load.acknowledged.filter((key) => held.has(key));
       const copy = copyOf(survivor.directory, 'forced');
-      const plan = await planFor([survivor.directory], { overrides: [] });
+      const plan = await planFor([survivor.directory], { overrides: [], bumpRevision: 0 });
       assert.equal(plan.target, 'etcd-append');
       await apply(plan);
       const alone = await start(survivor.directory, { name: survivor.name, peerUrl: addressOf(plan, survivor.name) });

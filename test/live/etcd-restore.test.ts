@@ -58,10 +58,11 @@ describe('live: what a restored or recovered etcd member starts with', function 
 
   it('raises the revision of Kubernetes data unless that is turned off, and leads to the other hosts', async () => {
     await backUp('/registry/namespaces/default');
-    const { rules, next } = restore('bumped');
+    const { rules, next, data } = restore('bumped');
     assert.deepEqual(rules, ['restart-kubernetes', 'snapshot-age-unknown']);
     assert.match(next.at(-1) ?? '', /^raft-inspector member add /);
-    assert.deepEqual(await (await start('bumped')).count(), { keys: 1, revision: 1_000_000_002 });
+    assert.deepEqual(await (await start('bumped')).count(), { keys: 1, revision: data.bumpedRevision });
+    assert.ok(restore('again').data.bumpedRevision! > data.bumpedRevision!);
     assert.deepEqual(restore('kept', '--bump-revision', '0').rules, [
       'revision-may-go-back',
       'restart-kubernetes',

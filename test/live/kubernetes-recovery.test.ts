@@ -44,7 +44,7 @@ describe('live: Kubernetes on an etcd cluster that loses two of three members', 
 
     const connection = ['--endpoint', trio.endpoints[2], ...trio.words.slice(2)].join(' ');
     const planned = type(`raft-inspector recover plan n3 ${connection}`);
-    assert.match(planned.screen, /revision bumped to 1\d{9}.*restart kube-apiserver/);
+    assert.match(planned.screen, /revision bumped to \d{15}.*restart kube-apiserver/);
     const [rehearse = '', preview = ''] = planned.next;
     assert.match(type(rehearse).screen, /^PASSED/);
     const applied = type(type(preview).next[0] ?? '');
@@ -57,7 +57,7 @@ describe('live: Kubernetes on an etcd cluster that loses two of three members', 
     }
     await trio.run('n3', '3.5');
     const verified = type(applied.next[0] ?? '');
-    assert.match(verified.screen, /^VERIFIED .* ok revision 1\d{9}, bumped/);
+    assert.match(verified.screen, /^VERIFIED .* ok revision \d{15}, bumped/);
     assert.match(verified.next[0] ?? '', /member add n1 /);
 
     // The bump alone makes an API server that kept running drop what the survivor never had.

@@ -224,14 +224,26 @@ class EtcdCluster implements LiveCluster {
     const at = revision ?? Math.min(...voters.map((voter) => voter.revision));
     return Promise.all(
       voters.map(async ({ endpoint, memberId }) => {
-        const { hash, compactRevision } = await this.client
-          .call(endpoint, METHODS.hashKv, { revision: at }, options.timeoutMs)
-          .catch((error: unknown) => {
-            throw toEtcdFailure(error, `hash of ${nameOf(state, memberId)}`, 'none', '');
-          });
+        const { hash, compactRevision } = await this.hashAt(endpoint, at, options).catch((error: unknown) => {
+          throw toEtcdFailure(error, `hash of ${nameOf(state, memberId)}`, 'none', '');
+        });
         return { member: memberId, hash, revision: at, index: null, compactRevision };
       }),
     );
+  }
+
+  /** etcd refuses the revision that was compacted last, as a raised one is. It still hashes that as its current one. */
+  private async hashAt(endpoint: string, revision: number, { timeoutMs }: CallOptions) {
+    const ask = (at: number) => this.client.call(endpoint, METHODS.hashKv, { revision: at }, timeoutMs);
+    try {
+      return await ask(revision);
+    } catch (error) {
+      const failure = toEtcdFailure(error, 'hash', 'none', '');
+      if (!(failure instanceof RefusedError && failure.rule === 'compacted')) throw error;
+      const current = await ask(0);
+      if (current.header?.revision !== revision) throw error;
+      return current;
+    }
   }
 
   async refusesMember(id: MemberId, options: CallOptions): Promise<boolean | null> {

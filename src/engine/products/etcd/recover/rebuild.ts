@@ -133,6 +133,7 @@ const UNKNOWN_EFFECT: TailEffect = { revision: null, stateHash: null };
 
 function describeRebuild(plan: RebuildPlan, bump: { wal: string[]; db: string[] }): PerFile<string[]> {
   const { base, self, membership, snapshot, keepTo, term, clusterId, dropped } = plan;
+  const isMoved = self.peerUrls.join() !== membership.self.peerUrls.join();
   const entries =
     keepTo === snapshot.index
       ? 'no entry: the db has applied all of them'
@@ -142,6 +143,7 @@ function describeRebuild(plan: RebuildPlan, bump: { wal: string[]; db: string[] 
   return {
     wal: [
       `+ member ${memberWords(self)}, cluster ${clusterId}`,
+      ...(isMoved ? [`~ new address of ${self.name ?? self.id}: ${self.peerUrls.join(', ')}`] : []),
       `+ snapshot ${snapshot.term}/${snapshot.index}`,
       `+ ${entries}`,
       ...bump.wal,

@@ -20,7 +20,8 @@ describe('etcd plans, applied and undone', () => {
   });
 
   for (const [what, request, target] of [
-    ['append', {}, 'etcd-append'],
+    ['append', { bumpRevision: 0 }, 'etcd-append'],
+    ['rebuild by default', {}, 'etcd-rebuild'],
     ['rebuild with a raised revision', { bumpRevision: 1000 }, 'etcd-rebuild'],
     ['rebuild with a new cluster id', { newClusterId: 'new' }, 'etcd-rebuild'],
   ] as [string, Partial<PlanRequest>, string][]) {
@@ -57,7 +58,7 @@ describe('etcd plans, applied and undone', () => {
     root = copyMember('etcd/acked-beyond-commit-34', 'n1');
     const tail = path.join(root, 'member/wal/0000000000000000-0000000000000000.wal');
     fs.chmodSync(tail, 0o640);
-    await applyPlan(await planFor([root]), ONE, OFFLINE_WORLD);
+    await applyPlan(await planFor([root], { bumpRevision: 0 }), ONE, OFFLINE_WORLD);
     assert.equal(fs.statSync(tail).mode & 0o777, 0o640);
   });
 });
