@@ -90,7 +90,7 @@ describe('recover plan', function () {
     assert.deepEqual(
       transcript.map((value) => [value.command, value.exit]),
       [
-        ['raft-inspector recover plan n1', 0],
+        ['raft-inspector recover plan n1 --bump-revision 0', 0],
         ['raft-inspector recover show', 0],
         ['raft-inspector recover lint', 0],
         [`raft-inspector recover show ${id}`, 0],

@@ -137,7 +137,7 @@ describe('recover rehearse and recover verify', function () {
 
     const failed = run('verify', '--check', 'printf "bad\\033[31m"; exit 4');
     assert.equal(failed.code, 3);
-    assert.match(failed.stdout, /^FAILED {2}7 of 8 /);
+    assert.match(failed.stdout, /^FAILED {2}7 of 9 /);
     assert.match(failed.stdout, /exit 4: bad\\x1b\[31m/, 'output of the check is escaped');
     assert.match(failed.stdout, /FRAGILE {2}1 voter, no failure tolerated/);
     assert.equal(kept<VerifyReport>('verification.json').verdict, 'failed');

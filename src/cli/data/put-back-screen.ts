@@ -8,7 +8,7 @@ import type { Lines, Style } from '../render/style.ts';
 const SHOWN_KEYS = 20;
 
 export interface PutBackData {
-  state: 'preview' | 'restored' | 'undone' | 'unchanged';
+  state: 'preview' | 'restored' | 'incomplete' | 'undone' | 'unchanged';
   clusterId: string | null;
   /** Null if nothing was written. */
   journal: string | null;
@@ -28,6 +28,7 @@ export interface PutBackData {
 
 /** In the order in which they are shown. */
 const MEANINGS: Readonly<Record<PutBackAction | UndoAction | 'newer', string>> = {
+  gone: 'put back, and deleted again since',
   create: 'missing from the cluster',
   overwrite: 'with another value in the cluster',
   delete: 'created by the restore',

@@ -14,15 +14,20 @@ import { countChanges, type PutBackData, putBackLines } from '../../cli/data/put
 import { countFlag, givenFlags, REPEATABLE, textFlag } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
+import { withPartialResult } from '../../cli/frame/failure.ts';
 import { findingLines } from '../../cli/render/screen.ts';
-import { InspectorError, PartialError, UsageError } from '../../engine/errors.ts';
+import { EXIT, InspectorError, PartialError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { command, type Command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
-import type { Finding } from '../../engine/model/finding.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
+import { counted } from '../../engine/model/measure-words.ts';
+import { refuseDoubt } from '../../engine/operations/replay/proof.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { findCandidates } from '../../engine/workflows/keys/candidates.ts';
 import { PutBackJournal } from '../../engine/workflows/keys/journal.ts';
-import { selectKeys } from '../../engine/workflows/keys/key-sources.ts';
+import { type KeySources, selectKeys } from '../../engine/workflows/keys/key-sources.ts';
 import {
   checkTarget,
+  markGone,
   openTarget,
   planPutBack,
   putBack,
@@ -41,8 +46,8 @@ and creates the keys that are missing from the cluster. Works for etcd, Consul a
 Keys that exist with another value, and keys with a lease, are listed and skipped. A key that somebody writes at the
 same time is never overwritten. Kubernetes objects come back as they were before their deletion began, owners first.
 
-Every write is recorded in a journal. To revert the writes, pass that file to --undo. Exits 3 if the sources hold none
-of the selected keys.`;
+Every write is recorded in a journal. To revert the writes, pass that file to --undo. Keys of another cluster need
+--confirm. Exits 3 if the sources hold none of the selected keys, and 8 if a key is deleted again before the command ends.`;
   static override examples = [
     '--prefix /config/ --source backup.db --host etcd-1',
     '--namespace shop --source backup.db cp-1:/var/lib/etcd --host cp-1 --execute',
@@ -84,7 +89,7 @@ of the selected keys.`;
 
   protected async execute(): Promise<Answer<PutBackData>> {
     const { flags } = await this.parse(KvRestore);
-    this.checkOverrides([]);
+    const overrides = [...this.checkOverrides(OVERRIDES['kv restore'])];
     if (
       flags.undo === undefined &&
       ((flags.source ?? flags.repo) === undefined || (flags.prefix ?? flags.namespace) === undefined)
@@ -96,7 +101,7 @@ of the selected keys.`;
     return withCluster(flags, async (opened) => {
       const target = await openTarget(opened.cluster, this.progress);
       const given = givenFlags(KvRestore.flags, { ...flags, execute: false, confirm: undefined });
-      const preview = command('kv restore', [], given);
+      const preview = command('kv restore', [], { ...given, override: overrides });
       return flags.undo === undefined
         ? this.restore(flags, opened, target, preview)
         : this.undo(flags.undo, flags, target, preview);
@@ -113,6 +118,11 @@ of the selected keys.`;
     const plan = await planPutBack(found.sources, found.candidates, target, {
       overwrite: flags.overwrite,
       include: flags.include ?? [],
+      overrides: this.globals.override,
+    }).catch((error: unknown) => {
+      throw error instanceof RefusedError && error.rule === 'namespace-terminating'
+        ? withPartialResult(error, { data: null, next: [preview] })
+        : error;
     });
     const findings = [...found.findings, ...plan.findings];
     const report = (state: PutBackData['state'], journal: string | null = null): PutBackData => ({
@@ -133,11 +143,16 @@ of the selected keys.`;
       }),
     });
     const clusterId = target.clusterId ?? target.product;
-    const again = withFlags(preview, executeFlags(clusterId, flags.overwrite));
+    const reasons = [
+      ...(flags.overwrite ? ['keys that exist are overwritten'] : []),
+      ...findings.flatMap(({ rule, message }) => (rule === 'other-cluster' ? [message] : [])),
+      ...this.globals.override.map((rule) => `the rule ${rule} is overridden`),
+    ];
+    const severe = reasons.length === 0 ? null : reasons.join('; ');
+    const again = withFlags(preview, executeFlags(clusterId, severe !== null));
     const planned = answer(report('preview'), findings, [again]);
     if (countChanges(planned.data) === 0) return answer(report('unchanged'), findings, []);
     this.clearProgress();
-    const severe = flags.overwrite ? 'keys that exist are overwritten' : null;
     const request = { ...flags, clusterId, isLab: opened.isLab, severe, preview: planned.screen };
     if ((await consentTo(request)) === 'preview') return planned;
 
@@ -145,14 +160,24 @@ of the selected keys.`;
     const journal = new PutBackJournal(file, target);
     const resume = withFlags(again, { journal: file });
     this.changing(resume);
-    await putBack(plan.keys, target, journal).catch((error: unknown) => {
-      if (journal.isEmpty || !(error instanceof InspectorError)) throw error;
-      throw new PartialError(`not all keys were put back: ${error.message}`, error.hint, {
-        cause: error,
-        next: [resume],
+    await putBack(plan.keys, target, journal)
+      .then(() => markGone(plan.keys, target, found.sources.rules))
+      .catch((error: unknown) => {
+        if (journal.isEmpty || !(error instanceof InspectorError)) throw error;
+        throw new PartialError(`not all keys were put back: ${error.message}`, error.hint, {
+          cause: error,
+          next: [resume],
+        });
       });
-    });
     const undo = command('kv restore', [], { undo: file, ...opened.connection });
+    const gone = plan.keys.filter(({ action }) => action === 'gone');
+    if (gone.length > 0) {
+      const fix = gone.some(({ candidate }) => candidate.object != null)
+        ? 'Kubernetes deletes objects whose owners are gone, and surplus pods. Select the owners too, or stop kube-controller-manager on every host, and run this again'
+        : 'Stop the client that deletes them, and run this again';
+      const lost = finding('keys-gone-again', 'warn', `${counted(gone.length, 'key')} did not stay`, { fix });
+      return { ...answer(report('incomplete', file), [...findings, lost], [resume], undo), exits: [EXIT.partial] };
+    }
     // Operators run whatever follows "Next", so the screen shows the undo under its own name.
     return { ...answer(report('restored', file), findings, [undo], undo), nextSteps: [] };
   }
@@ -163,6 +188,7 @@ of the selected keys.`;
     const search = async (scope: KeySourceRequest['scope'], given: RestoreFlags) => {
       const sources = await openFromFlags({ words, flags: given, scope, reword }, readOptions(flags, this.progress));
       const warnings = [...sources.findings, ...checkTarget(sources, target)];
+      this.refuseUnproven(sources, preview);
       const { candidates, findings } = await findCandidates(sources, selectKeys({ prefix, namespace }, sources), given);
       return { sources, candidates, findings: [...warnings, ...findings], asOf: sources.target?.asOf };
     };
@@ -173,6 +199,19 @@ of the selected keys.`;
     const earlier = await search('timeline', { ...flags, until: state.until, timeline: repository?.timeline });
     const ofTarget = found.sources.findings.filter(({ rule }) => !earlier.findings.some((each) => each.rule === rule));
     return { ...earlier, findings: [...ofTarget, ...earlier.findings], asOf: state.asOf };
+  }
+
+  /** @throws {RefusedError} `history-unproven`. */
+  private refuseUnproven({ findings, snapshots, repository }: KeySources, preview: ToolCommand<'kv restore'>): void {
+    const { override } = this.globals;
+    const refusal = refuseDoubt(findings, override);
+    if (refusal === null) return;
+    const files = snapshots.filter((each) => each !== repository?.snapshot).map(({ report }) => report.path);
+    const alone = withFlags(preview, { source: repository === null ? files : undefined });
+    throw withPartialResult(refusal, {
+      data: null,
+      next: [alone, withFlags(preview, { override: [...override, refusal.rule] })],
+    });
   }
 
   private async undo(file: string, { execute }: RestoreFlags, target: Target, preview: ToolCommand<'kv restore'>) {

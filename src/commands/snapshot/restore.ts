@@ -17,6 +17,7 @@ import {
 import { withShownTime } from '../../engine/operations/snapshot/age.ts';
 import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
+import { DOUBTS } from '../../engine/operations/replay/proof.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
@@ -103,11 +104,16 @@ hosts.`;
       progress: this.progress,
       overrides: [...overrides],
     }).catch((error: unknown) => {
-      if (!(error instanceof ShortfallError)) throw error;
-      throw withPartialResult(error, {
-        data: null,
-        next: [withFlags(preview, { ...error.flags, override: [...overrides] })],
+      const given = withFlags(preview, { override: [...overrides] });
+      if (error instanceof ShortfallError)
+        throw withPartialResult(error, { data: null, next: [withFlags(given, error.flags)] });
+      if (!(error instanceof RefusedError) || !DOUBTS.some((rule) => rule === error.rule)) throw error;
+      const alone = withFlags(given, {
+        replay: undefined,
+        ...(flags.repo === undefined && { until: undefined, before: undefined }),
       });
+      const anyway = withFlags(preview, { override: [...overrides, error.rule] });
+      throw withPartialResult(error, { data: null, next: flags.replay === undefined ? [anyway] : [alone, anyway] });
     });
     const edge = replay === undefined ? [] : await readEdgeRows(replay, this.globals.redact);
     if (flags.execute) this.changing(again);

@@ -7,6 +7,20 @@ export const REPLAYING = {
       cause: 'The sources belong to different clusters, or to one cluster before and after a restore.',
       remedy: 'Leave out the source that the message names, or use a snapshot from after the restore.',
     },
+    'history-unproven': {
+      cause: 'Nothing shows that the log continues the snapshot. It may be from before or after a restore.',
+      remedy: 'Use the snapshot alone, or add the data of a member whose log reaches back to it.',
+      overrideNote: 'if the cluster was not restored or set up again in between',
+    },
+    'transaction-in-doubt': {
+      cause:
+        'A transaction of Vault began before the snapshot, and a replay may apply it although the cluster rejected it.',
+      remedy: 'Use another snapshot, or this one alone.',
+    },
+    'namespace-terminating': {
+      cause: 'The namespace is still being deleted, so Kubernetes would delete what is put back into it.',
+      remedy: 'Wait until it is gone.',
+    },
     'log-gap': {
       cause:
         'An entry between the snapshot and the target is missing or damaged in every source, or the target is in a period that the repository does not cover.',
@@ -34,7 +48,8 @@ export const REPLAYING = {
       remedy: 'Use a snapshot from after the change, or stop before it with `--until`.',
     },
     'forced-recovery': {
-      cause: 'The log crosses a forced recovery. If that raised the revision, later transactions would replay wrongly.',
+      cause:
+        'The log crosses a forced recovery, or an entry that cannot be decoded and may be one. If that raised the revision, later transactions would replay wrongly.',
       remedy: 'Use a snapshot from after the recovery, or stop before it with `--until`.',
       overrideNote: 'if the revision was not raised',
     },

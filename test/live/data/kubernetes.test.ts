@@ -109,11 +109,33 @@ describe('live: a deleted Kubernetes namespace', function () {
       ETCD,
     ];
     const ran = runCli([...words, ...etcd.words, '--execute'], { cwd: etcd.root });
-    assert.equal(ran.code, 0, ran.stdout + ran.stderr);
-    await pause(WATCHED_SECONDS * 1000);
     // A ReplicaSet starts new pods before its old ones are back, and on a busy machine it may keep either.
+    assert.equal(ran.code, /^ {2}gone /m.test(ran.stdout) ? 8 : 0, ran.stdout + ran.stderr);
+    await pause(WATCHED_SECONDS * 1000);
     const isCompared = (object: string): boolean => !/"name":"\w+-\w+-\w+"/.test(object);
     assert.deepEqual((await listObjects()).filter(isCompared), objects.filter(isCompared));
+  });
+
+  it('is not called restored if the garbage collector deletes an object again', async () => {
+    const [yard, file] = ['/api/v1/namespaces/yard', path.join(etcd.root, 'yard.db')];
+    await create('/api/v1/namespaces', 'yard');
+    const { uid } = JSON.parse(await create(`${yard}/configmaps`, 'owner')).metadata;
+    const ownerReferences = [{ apiVersion: 'v1', kind: 'ConfigMap', name: 'owner', uid }];
+    await plane.request('POST', `${yard}/secrets`, { metadata: { name: 'owned', ownerReferences } });
+    tool(['snapshot', 'save', '-o', file, ...etcd.words]);
+    await plane.request('DELETE', `${yard}/configmaps/owner`);
+    await plane.until('the secret is gone', async () => (await get(`${yard}/secrets`)).items.length === 0);
+
+    const words = ['kv', 'restore', '--source', file, ...etcd.words, '--journal', `${file}.journal`, '--execute'];
+    const { data } = tool([...words, '--prefix', '/registry/secrets/yard/'], 8);
+    assert.deepEqual([data.state, data.keys[0].action], ['incomplete', 'gone']);
+    assert.equal(tool([...words, '--namespace', 'yard']).data.state, 'restored');
+    assert.equal((await get(`${yard}/secrets`)).items.length, 1);
+
+    await plane.request('POST', `${yard}/configmaps`, { metadata: { name: 'held', finalizers: ['example.com/hold'] } });
+    await plane.request('DELETE', yard);
+    await plane.until('the secret is gone', async () => (await get(`${yard}/secrets`)).items.length === 0);
+    assert.equal(tool([...words, '--namespace', 'yard'], 4).error?.rule, 'namespace-terminating');
   });
 
   it('comes back from a repository whose newest snapshot was taken after the delete and a compaction', async () => {

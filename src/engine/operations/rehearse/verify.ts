@@ -2,6 +2,7 @@ import crypto from 'node:crypto';
 import type { MemberId } from '../../model/raft.ts';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../errors.ts';
 import type { CallOptions, KvAccess, LiveCluster, StateHash } from '../../live/cluster.ts';
+import { unlessFailed } from '../../live/failures.ts';
 import { type MemberList, toleranceOf, nameOf } from '../../live/member-list.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import { bumpedRevision, type RecoveryPlan, shortPlanId, type Join } from '../../model/plan.ts';
@@ -246,7 +247,7 @@ export async function verifyRecovery(
     votersCheck(plan, list, options.isIsolated === true),
     entriesCheck(plan, list),
     stateCheck,
-    ...revisionChecks(plan, state.revision),
+    ...(await revisionChecks(plan, state.revision, cluster, left)),
     await guarded('write', () =>
       leader.ok === false && list.leader !== null
         ? Promise.resolve({ name: 'write', ok: null, detail: 'nothing was written: this is not the planned cluster' })
@@ -340,9 +341,16 @@ function entriesCheck({ outcome }: RecoveryPlan, { commitIndex }: MemberList): C
 }
 
 /** A server that was started on other data, such as the backup, has the old revision. */
-function revisionChecks(plan: RecoveryPlan, revision: number | null): CheckLine[] {
+async function revisionChecks(
+  plan: RecoveryPlan,
+  hashed: number | null,
+  cluster: LiveCluster,
+  left: () => CallOptions,
+): Promise<CheckLine[]> {
   const [name, planned] = ['revision', bumpedRevision(plan)];
   if (planned === null) return [];
+  // Once a client has written, there is no hash for the planned revision.
+  const revision = hashed ?? (cluster.contents && (await unlessFailed(cluster.contents(left()))))?.revision ?? null;
   if (revision === null) return [{ name, ok: null, detail: `revision: not compared with the planned ${planned}` }];
   const ok = revision >= planned;
   return [

@@ -11,7 +11,7 @@ import type { Product } from '../../products/product.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
 import { verifyOne } from '../snapshot/one-snapshot.ts';
-import { mergeSources, otherHistory } from './proof.ts';
+import { mergeSources, otherHistory, refuseDoubt } from './proof.ts';
 import { identifyProduct, type SnapshotSource } from './sources.ts';
 import { copyEntry, type EntryStream, type LogSource, type TimeMark } from './stream.ts';
 import { boundTimes, findEntriesBefore, readMarks } from './times.ts';
@@ -90,18 +90,23 @@ export interface Replay {
 
 /**
  * Decides which entries are applied to a snapshot. It starts no server and writes nothing.
- * @throws {RefusedError} `other-history`, `log-gap`, `snapshot-too-late`, `no-times`, or a rule of the product.
+ * @throws {RefusedError} `other-history`, `log-gap`, `snapshot-too-late`, `no-times`, `history-unproven`, or a rule of the product.
  */
 export async function planReplay(sources: ReplaySources, options: ReplayOptions): Promise<Replay> {
   const { snapshot, members } = sources;
-  const { product, rules, stream, findings: unproven } = await openStream(sources);
-  const findings = [...unproven];
+  const { product, rules, stream, findings: doubts, unshared } = await openStream(sources);
+  const findings: Finding[] = [];
   const after = snapshot.report.index ?? 0;
   const to = chooseEnd(stream, snapshot, rules, options, findings);
+  const spans = stream.spans(after + 1, to);
+  const unproven = spans.some(({ source }) => unshared.includes(source)) ? doubts : [];
+  findings.unshift(...unproven);
   const last = { index: to, term: stream.pieceAt(to)?.term ?? 0 };
   const log: ReplayedLog = { last, entries: () => stream.entries({ from: after + 1, to }) };
   const job = { base: snapshot, log, binary: options.binary, findRemote: options.findRemote };
   if (to > after) findings.push(...(await rules.review(job, options.overrides ?? [])));
+  const refusal = refuseDoubt(findings, options.overrides ?? []);
+  if (refusal !== null) throw refusal;
   if (rules.splitsCalls) findings.push(...warnOfTornCall(stream, to, rules));
   const newKeys = rules.listKeyChanges?.(log.entries()).findLast(({ needs }) => needs !== null)?.needs;
   const base = { file: snapshot.file, snapshot: { ...snapshot.report, ...(newKeys && { needs: [newKeys] }) } };
@@ -123,9 +128,11 @@ export async function planReplay(sources: ReplaySources, options: ReplayOptions)
       from: after + 1,
       to,
       entries: to - after,
-      sources: stream
-        .spans(after + 1, to)
-        .map(({ source, runs }) => ({ label: source.label, from: runs[0]?.first ?? 0, to: runs.at(-1)?.last ?? 0 })),
+      sources: spans.map(({ source, runs }) => ({
+        label: source.label,
+        from: runs[0]?.first ?? 0,
+        to: runs.at(-1)?.last ?? 0,
+      })),
       isProven: unproven.length === 0,
       inDoubt,
       dropped: rangeAfter(to, stream.lastKnown),

@@ -10,10 +10,15 @@ import { EntryStream, type LogSource } from './stream.ts';
 /** How many entries before a snapshot are compared with its content. */
 const COMPARED_ENTRIES = 10_000;
 
+/** With these findings, a replay may give a state that the cluster never had. */
+export const DOUBTS = ['history-unproven', 'transaction-in-doubt'] as const;
+
 export interface ProvenStream {
   readonly stream: EntryStream;
   /** A warning for each snapshot that could not be shown to belong to the logs. */
   readonly findings: readonly Finding[];
+  /** The logs of the members that share no entry with a repository. Without one, those of all members. */
+  readonly unshared: readonly LogSource[];
 }
 
 /**
@@ -34,10 +39,11 @@ export function mergeSources(
     term === null || index === null ? [] : [{ term, index }],
   );
   const proven = snapshots.map((snapshot) => members.filter((member) => isOfMember(snapshot, member)));
-  const logs = [...(shipped === undefined ? [] : [shipped]), ...members.map(toLogSource)];
+  const own = members.map((member) => ({ log: toLogSource(member), report: member.reading.report }));
+  const logs = [...(shipped === undefined ? [] : [shipped]), ...own.map(({ log }) => log)];
   const stream = new EntryStream(logs, 1, known, rules.toRestoredCommand);
   // The stream has compared the entries that a member shares with the repository.
-  const isShared = members.every(({ reading: { report } }) => holdsEntryOf(shipped, report));
+  const unshared = own.filter(({ report }) => !holdsEntryOf(shipped, report)).map(({ log }) => log);
   const findings = snapshots.flatMap((snapshot, at) => {
     // A member vouches for the log that follows the snapshot only if it holds the beginning of it too.
     const next = (snapshot.report.index ?? 0) + 1;
@@ -48,13 +54,23 @@ export function mergeSources(
         },
       }) => stream.pieceAt(next) === undefined || (log.firstIndex <= next && next <= log.lastIndex),
     );
-    const needsProof = stored.includes(snapshot) ? !isShared : stream.sources.length > 0;
+    const needsProof = stored.includes(snapshot) ? unshared.length > 0 : stream.sources.length > 0;
     if (isOfLog(snapshot, stream, rules) || isVouched === true || !needsProof) return [];
     const message = `nothing contradicts that ${snapshot.report.path} and the log are of one history, but it is not proven`;
     const fix = 'Make sure that the cluster was not restored or set up again after the snapshot was taken';
     return [finding('history-unproven', 'warn', message, { fix })];
   });
-  return { stream, findings };
+  return { stream, findings, unshared };
+}
+
+/** The refusal for the first finding that puts the result of a replay in doubt, unless its rule is overridden. */
+export function refuseDoubt(findings: readonly Finding[], overrides: readonly string[]): RefusedError | null {
+  for (const rule of DOUBTS.filter((each) => !overrides.includes(each))) {
+    const found = findings.find((each) => each.rule === rule);
+    const ways = `The snapshot alone is safe. To use the log anyway, add --override ${rule}`;
+    if (found !== undefined) return new RefusedError(rule, found.message, `${found.fix}. ${ways}`);
+  }
+  return null;
 }
 
 /** Whether a log holds one of the entries that a member knows to be committed. */

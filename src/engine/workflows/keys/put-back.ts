@@ -1,14 +1,15 @@
-import { type Key, keyToBytes } from '../../disk/keys.ts';
+import { type Key, type KeyRules, keyToBytes } from '../../disk/keys.ts';
 import type { KvAccess, LiveCluster } from '../../live/cluster.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
+import { STORES } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { type Candidate, findDeletedEarlier, orderCandidates } from './candidates.ts';
 import type { Intent, JournalCluster, PutBackJournal } from './journal.ts';
 import type { KeySources } from './key-sources.ts';
 import { digestValue, type KeptValue, ValueStore } from './values.ts';
-import { UsageError } from '../../errors.ts';
+import { RefusedError, UsageError } from '../../errors.ts';
 import { isDenied } from '../../live/failures.ts';
 import { sleep } from '../../system/wait.ts';
 
@@ -16,6 +17,8 @@ import { sleep } from '../../system/wait.ts';
 const BATCH_KEYS = 100;
 const BATCH_BYTES = 1 << 20;
 const WAVE_PAUSE_MS = 2000;
+/** The controllers of Kubernetes react within moments, except for that of namespaces, which waits five seconds. */
+const SETTLE_MS = 6000;
 const CALL_MS = 15_000;
 const READS_AT_ONCE = 16;
 
@@ -28,7 +31,8 @@ export type PutBackAction =
   | 'leased'
   | 'deleted-earlier'
   | 'being-deleted'
-  | 'unproven';
+  | 'unproven'
+  | 'gone';
 
 export interface PlannedKey {
   readonly candidate: Candidate;
@@ -40,6 +44,7 @@ export interface PlannedKey {
 export interface PutBackChoices {
   readonly overwrite: boolean;
   readonly include: readonly string[];
+  readonly overrides: readonly string[];
 }
 
 /** The running cluster that gets the keys. */
@@ -60,7 +65,10 @@ export async function openTarget(cluster: LiveCluster, progress: Progress): Prom
   return { kv, product: cluster.kind, clusterId: list?.clusterId ?? null, memberIds, progress };
 }
 
-/** Warns if the sources are of another cluster, as they are after a restore. @throws {UsageError} For another product. */
+/**
+ * Reports a source that is known to be of another cluster, as it is after a restore.
+ * @throws {UsageError} For another product.
+ */
 export function checkTarget({ product, snapshots, members, repository }: KeySources, target: Target): Finding[] {
   if (product.name !== target.product)
     throw new UsageError(
@@ -68,17 +76,21 @@ export function checkTarget({ product, snapshots, members, repository }: KeySour
       'Check the endpoint',
     );
   const origins = [
-    ...snapshots.map((snapshot) => {
+    ...snapshots.map((snapshot) => ({
+      path: snapshot.report.path,
       // All members may have been replaced since the oldest snapshot of a repository.
-      const recorded = snapshot === repository?.snapshot ? repository.clusterId : null;
-      return { ...snapshot.report, clusterId: recorded ?? snapshot.origin.clusterId ?? null };
-    }),
-    ...members.map(({ reading }) => reading.report),
+      ...(snapshot === repository?.snapshot
+        ? { clusterId: repository.clusterId, voters: repository.members }
+        : { clusterId: snapshot.origin.clusterId ?? null, voters: snapshot.report.confState?.voters ?? [] }),
+    })),
+    ...members.map(({ reading: { report } }) => ({ ...report, voters: report.confState?.voters ?? [] })),
   ];
-  const stranger = origins.find(({ clusterId, confState }) =>
-    clusterId === null
-      ? confState?.voters.some((id) => target.memberIds.includes(id)) === false
-      : clusterId !== target.clusterId,
+  // Where servers draw their ids at random, the id of a cluster is only its name, such as dc1.
+  const isName = STORES.some(({ traits }) => traits.hasRandomIdsIn.includes(product.name));
+  const stranger = origins.find(
+    ({ clusterId, voters }) =>
+      (clusterId !== null && clusterId !== target.clusterId) ||
+      ((clusterId === null || isName) && voters.length > 0 && !voters.some((id) => target.memberIds.includes(id))),
   );
   if (stranger === undefined || target.clusterId === null) return [];
   const fix = 'That is expected if the cluster was restored since. Otherwise check the endpoint';
@@ -89,7 +101,10 @@ function isWritten({ action }: Pick<PlannedKey, 'action'>): boolean {
   return action === 'create' || action === 'overwrite';
 }
 
-/** Compares the candidates with the running cluster, and changes nothing. */
+/**
+ * Compares the candidates with the running cluster, and changes nothing.
+ * @throws {RefusedError} `namespace-terminating`.
+ */
 export async function planPutBack(
   { rules }: KeySources,
   candidates: readonly Candidate[],
@@ -103,12 +118,12 @@ export async function planPutBack(
     const { key } = candidate.change;
     const current = await readKey(target, key);
     const { found, flags } = current;
+    const action = chooseAction(candidate, current, choices);
     if (found === null) absent.add(candidate);
-    else if (rules.objects?.locate(key)?.role === 'namespace') {
+    else if (action !== 'overwrite' && rules.objects?.locate(key)?.role === 'namespace') {
       const { deletedAt = null, name = null } = rules.objects.describe(key, found.value) ?? {};
       if (deletedAt !== null) terminating.push(name ?? key);
     }
-    const action = chooseAction(candidate, current, choices);
     if (found === null || action !== 'overwrite') return { candidate, action };
     return { candidate, action, replaced: { revision: found.revision, value: values.keep(found.value), flags } };
   }
@@ -122,7 +137,15 @@ export async function planPutBack(
     : findDeletedEarlier(candidates, absent, rules);
   for (const planned of keys)
     if (isWritten(planned) && earlier.has(planned.candidate)) planned.action = 'deleted-earlier';
-  return { keys, findings: warnOfControllers(keys, terminating) };
+  const isDoomed = ({ candidate }: PlannedKey): boolean =>
+    terminating.includes(rules.objects?.locate(candidate.change.key)?.namespace ?? '');
+  if (keys.filter(isWritten).some(isDoomed) && !choices.overrides.includes('namespace-terminating'))
+    throw new RefusedError(
+      'namespace-terminating',
+      `the namespace ${showList(terminating)} is still being deleted, and so is anything that is put into it`,
+      'Wait until it is gone, and run this again. If its controller is stopped, add --override namespace-terminating',
+    );
+  return { keys, findings: warnOfControllers(keys) };
 }
 
 /** What the running cluster holds for a key. */
@@ -152,7 +175,7 @@ function readKey({ kv }: Target, key: Key): Promise<CurrentKey> {
 }
 
 /** The reasons for which Kubernetes may delete an object again. */
-function warnOfControllers(keys: readonly PlannedKey[], terminating: readonly string[]): Finding[] {
+function warnOfControllers(keys: readonly PlannedKey[]): Finding[] {
   const objects = keys.filter(isWritten).flatMap(({ candidate }) => candidate.object ?? []);
   const kept = keys.filter((each) => isWritten(each) || each.action === 'present' || each.action === 'conflict');
   const uids = new Set(kept.map(({ candidate }) => candidate.object?.uid));
@@ -161,12 +184,6 @@ function warnOfControllers(keys: readonly PlannedKey[], terminating: readonly st
   const warn = (isDue: boolean, rule: string, message: string, fix: string): Finding[] =>
     isDue ? [finding(rule, 'warn', message, { fix })] : [];
   return [
-    ...warn(
-      terminating.length > 0,
-      'namespace-terminating',
-      `the namespace ${showList(terminating)} is still being deleted, and so is anything that is put into it`,
-      'Wait until it is gone, and run this again',
-    ),
     ...warn(
       encrypted > 0,
       'objects-encrypted',
@@ -188,6 +205,24 @@ export async function putBack(keys: readonly PlannedKey[], target: Target, journ
     if (at > 0) await sleep(WAVE_PAUSE_MS);
     await writeKeys(wave, target, journal);
   }
+}
+
+/** Reads the written keys again, and marks those that somebody has deleted since, or has begun to delete. */
+export async function markGone(keys: readonly PlannedKey[], target: Target, { objects }: KeyRules): Promise<void> {
+  const written = keys.filter(isWritten);
+  if (written.some(({ candidate }) => candidate.object != null)) {
+    target.progress?.(0, 0, 'waiting for the controllers to react');
+    await sleep(SETTLE_MS);
+  }
+  async function check(planned: PlannedKey): Promise<void> {
+    const { change, object } = planned.candidate;
+    const { found } = await readKey(target, change.key);
+    const now = found && object && objects?.describe(change.key, found.value);
+    if (found === null || (now && (now.deletedAt !== null || now.uid !== object?.uid))) planned.action = 'gone';
+  }
+  let done = 0;
+  for await (const _ of inParallel(written, READS_AT_ONCE, check))
+    target.progress?.(0, 0, `${++done} of ${written.length} keys read again`);
 }
 
 /**

@@ -39,6 +39,8 @@ export interface FetchedTimeline extends Omit<FetchedBackup, 'origin' | 'damage'
   readonly timeline: number;
   /** The id under which the cluster was last known. */
   readonly clusterId: string | null;
+  /** Its members in the newest snapshot. */
+  readonly members: readonly string[];
   /** The snapshots after `snapshot`, the oldest first. */
   readonly later: readonly StoredSnapshot[];
   /** The times that `shipped` does not hold in memory, in index order. */
@@ -54,7 +56,7 @@ export async function fetchState(
   return {
     ...fetched,
     timeline: choice.timeline.number,
-    clusterId: findClusterId(choice.timeline),
+    ...identify(choice.timeline),
     later: [],
     readMarks: () => [],
   };
@@ -97,14 +99,15 @@ export async function fetchTimeline(location: string, options: FetchOptions): Pr
     knownEnd: timeline.end,
     findings,
     timeline: timeline.number,
-    clusterId: findClusterId(timeline),
+    ...identify(timeline),
     later: waiting.map((backup) => download.defer(backup)),
     readMarks: () => log.marks(),
   };
 }
 
-function findClusterId({ backups }: Timeline): string | null {
-  return backups[0]?.record.clusterId ?? null;
+function identify({ backups }: Timeline): Pick<FetchedTimeline, 'clusterId' | 'members'> {
+  const { clusterId = null, members = [] } = backups[0]?.record ?? {};
+  return { clusterId, members };
 }
 
 /** Consecutive entries that one history holds. */

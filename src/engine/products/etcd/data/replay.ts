@@ -38,15 +38,15 @@ export const replayRules: ReplayRules = {
         `the cluster was recovered by force at entry ${forcedAt}, and the log does not show whether its revision was raised then`,
         `Use a later snapshot, or stop before it with --until ${forcedAt - 1}. If the revision was not raised, add --override forced-recovery`,
       );
+    if (unknownAt !== null && !overrides.includes('forced-recovery'))
+      throw new RefusedError(
+        'forced-recovery',
+        `entry ${unknownAt} cannot be decoded, so it may be an upgrade or a forced recovery, which a replay gets wrong`,
+        `Use a later snapshot, or stop before it with --until ${unknownAt - 1}. To replay it anyway, add --override forced-recovery`,
+      );
     const server = await findServer(version, job);
     const lost = `${counted(v2Writes, 'write')} to the v2 store cannot be replayed, because a snapshot holds only v3 data`;
-    const unknown = `entry ${unknownAt} cannot be decoded, so it may be an upgrade or a forced recovery, which a replay gets wrong`;
-    const fix = `Use a later snapshot, or stop before it with --until ${(unknownAt ?? 0) - 1}`;
-    return [
-      ...describePlace(server),
-      ...(v2Writes === 0 ? [] : [finding('v2-writes-lost', 'warn', lost)]),
-      ...(unknownAt === null ? [] : [finding('undecodable-entry', 'warn', unknown, { fix })]),
-    ];
+    return [...describePlace(server), ...(v2Writes === 0 ? [] : [finding('v2-writes-lost', 'warn', lost)])];
   },
 
   async apply(job) {

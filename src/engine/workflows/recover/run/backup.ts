@@ -8,6 +8,7 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { describeStateAsOf, stateOfSnapshot } from '../../../model/state-as-of.ts';
 import { describeRange, findReach, planReplay, type Replay } from '../../../operations/replay/plan.ts';
 import { refuseRepositoryWithLog } from '../../../operations/replay/repository-as-source.ts';
+import { DOUBTS } from '../../../operations/replay/proof.ts';
 import { openSnapshotSource } from '../../../operations/replay/sources.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../../../cluster/pick/backups.ts';
@@ -129,6 +130,8 @@ async function planLongestReplay(
     const ways = [
       rule === 'no-server' ? 'Name the server program with --binary' : 'Use a later backup of this cluster',
       rule === 'forced-recovery' && 'If the revision was not raised, add --override forced-recovery',
+      DOUBTS.some((each) => each === rule) &&
+        `If you are sure that the log continues the snapshot, add --override ${rule}`,
       rival !== null && `To recover from ${rival} alone, add --keep ${rival}`,
       members.length > 0 &&
         `To give up the logs of the hosts, add --replace ${names(disks.map(({ host }) => host)).join(',')}`,
