@@ -6,6 +6,8 @@ export interface ServerImage {
   /** Set for the image of another maker. The others apply to any container of their programs. */
   readonly starter?: ImageStarter;
   describeStart(entry: EntryPoint): ImageStart;
+  /** Set if its scripts may delete the data directory. `variable` shows them in a container whose starter is not known. */
+  readonly deletesData?: { readonly variable: string };
 }
 
 /** The scripts of an image whose command does not name the program. */

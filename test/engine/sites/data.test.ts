@@ -90,6 +90,35 @@ describe('the data on a host', function () {
   this.timeout(600_000);
   useDirectories();
 
+  describe('whose image may delete the data directory', () => {
+    const exposed = (): HostData => ({ ...dataOn(dataDir), mayBeDeleted: true });
+
+    it('is set aside beside it, and comes back after that has been deleted', async () => {
+      const { keptIn } = await setDataAside(exposed(), 'a');
+      assert.equal(keptIn, `${dataDir}.raft-inspector/change-a/data`);
+      // In an empty directory, the image would add the member again, or found a cluster.
+      assert.notDeepEqual(fs.readdirSync(dataDir), []);
+      fs.rmSync(dataDir, { recursive: true });
+      await undoDataChange(exposed(), 'a');
+      assert.deepEqual(readFiles(dataDir), OLD);
+    });
+
+    it('is still found inside it, where an earlier release has put it', async () => {
+      await installData(dataOn(dataDir), 'a', result);
+      const { keptIn } = await undoDataChange(exposed(), 'a');
+      assert.deepEqual([readFiles(dataDir), keptIn], [OLD, `${dataDir}.raft-inspector/undo-a/data`]);
+    });
+
+    it('is changed and undone wherever the host dies', () => {
+      const lay = (): HostData => {
+        for (const each of [dataDir, `${dataDir}.raft-inspector`]) fs.rmSync(each, { recursive: true, force: true });
+        writeFiles(dataDir, OLD);
+        return exposed();
+      };
+      return interruptEverywhere(lay, () => readFiles(dataDir));
+    });
+  });
+
   describe('a copy', () => {
     it('fetches neither zeros nor spare files, and later only the blocks that differ', async () => {
       const db = crypto.randomBytes(5 * MIB + 17);
@@ -306,6 +335,12 @@ describeWithMounts('the data on a host with several disks', import.meta.filename
     };
     const logFiles = () => Object.entries(readFiles(walDir)).map(([name, text]) => [`member/wal/${name}`, text]);
     return interruptEverywhere(lay, () => ({ ...readFiles(dataDir), ...Object.fromEntries(logFiles()) }));
+  });
+
+  it('keeps the files inside a mount point, even if its image may delete them', async () => {
+    mounts.bind(dataDir);
+    const { keptIn } = await setDataAside({ ...dataOn(dataDir), mayBeDeleted: true }, 'a');
+    assert.equal(keptIn, path.join(dataDir, '.raft-inspector/change-a/data'));
   });
 
   it('keeps the files on the disk of the database, and gives new ones to the server’s user', async () => {

@@ -54,6 +54,21 @@ describe("etcd in the shape of Bitnami's chart", function () {
     await waitFor('ready pods', async () => (await workload.kubectl(...readiness)) === 'true true true', 120_000, 1000);
   });
 
+  it('keeps the data that a recovery has set aside out of the reach of its entry point', async () => {
+    const operator = await Operator.deploy(bed(), 'bitnami');
+    const { workload } = operator;
+    await operator.loseMajority();
+    await operator.recover('recover');
+    const list =
+      'ls /bitnami/etcd/data.raft-inspector/change-*/data/member/snap/db; ls -A /bitnami/etcd/data/.raft-inspector';
+    const found = await Promise.all(
+      [0, 1, 2].map((n) =>
+        workload.kubectl('exec', workload.podName(n), '--', 'sh', '-c', `(${list}) 2>/dev/null; true`),
+      ),
+    );
+    assert.match(found.join(''), /^(?:\/bitnami\/etcd\/data\.raft-inspector\/\S+\n)+$/);
+  });
+
   it('keeps its members through a rolling restart, although its hook removes one at a stop', async () => {
     const operator = await Operator.deploy(bed(), 'bitnami', {
       customize(objects) {

@@ -18,6 +18,8 @@ const isYes = (value: string | undefined): boolean => /^(?:yes|true|1)$/i.test(v
 export const BITNAMI_IMAGE: ServerImage = {
   programs: ['etcd'],
   starter: bitnamiStarter('etcd'),
+  // The entry point does so if it finds that its member was removed.
+  deletesData: { variable: 'ETCD_ON_K8S' },
   describeStart(entry) {
     const { environment } = entry;
     const given = (name: string, usual: string): string => environment.get(name) || usual;

@@ -97,7 +97,7 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
   checkMayChange(listing, change.journal);
   const home = chooseHome(listing, change);
   checkRoom(listing, change, home);
-  const keep = `${workIn(home)}/${change.journal}`;
+  const keep = `${workIn(listing, home)}/${change.journal}`;
   const attempt = crypto.randomBytes(6).toString('hex');
   const note: ChangeNote = {
     at: new Date().toISOString(),
@@ -129,7 +129,7 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
     async discard() {
       await Promise.allSettled([flushed]);
       await data.host.run(shellScript('sites/data/shell/discard.sh'), [
-        `${data.dataDir}/${WORK_DIRECTORY}/${change.journal}/steps.${attempt}`,
+        `${data.dataDir}/${keep.startsWith('../') ? keep : `${WORK_DIRECTORY}/${change.journal}`}/steps.${attempt}`,
         waiting,
       ]);
     },
@@ -165,14 +165,17 @@ export function rootOf({ directories }: Listing): HostDirectory | undefined {
   return directories.find((directory) => directory.path === '');
 }
 
-export function workIn(home: HostDirectory | undefined): string {
-  if (home === undefined || home.path === '') return WORK_DIRECTORY;
-  return `${home.path}/${WORK_DIRECTORY}-${home.path.replaceAll('/', '-')}`;
+/** The directory that keeps what was replaced, relative to the data directory. */
+export function workIn({ data, hasRoomBeside }: Listing, home?: HostDirectory): string {
+  if (home !== undefined && home.path !== '') return `${home.path}/${WORK_DIRECTORY}-${home.path.replaceAll('/', '-')}`;
+  const isBeside = data.mayBeDeleted === true && hasRoomBeside;
+  return isBeside ? `../${path.posix.basename(data.dataDir)}${WORK_DIRECTORY}` : WORK_DIRECTORY;
 }
 
 /** The directory in which a change will keep the files that are there now. */
 export function keptPlace(listing: Listing, changeId: string): string {
-  return `${listing.data.dataDir}/${workIn(chooseHome(listing, { files: [] }))}/change-${changeId}/data`;
+  const work = workIn(listing, chooseHome(listing, { files: [] }));
+  return path.posix.join(listing.data.dataDir, work, `change-${changeId}/data`);
 }
 
 /** The directory that a file is in, or else the nearest one above it. Undefined if its filesystem is not known. */

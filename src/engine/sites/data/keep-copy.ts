@@ -26,7 +26,7 @@ export async function keepCopy(listing: Listing, copyId: string): Promise<KeptCo
   const home = chooseHome(listing, { files: [] });
   const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
   if ((home ?? listing).freeBytes < 2 * bytes + SPARE_BYTES) return null;
-  const work = `${data.dataDir}/${workIn(home)}`;
+  const work = `${data.dataDir}/${workIn(listing, home)}`;
   const name = `copy-${copyId}`;
   const input = [...files.map((file) => `${file.source}\t${file.path}`), 'end'].map((line) => Buffer.from(`${line}\n`));
   for (let attempt = 1; ; attempt += 1) {

@@ -37,7 +37,7 @@ export interface HostDirectory extends HostEntry {
 
 const noteSchema = z.object({
   at: z.string(),
-  /** The directory that takes the replaced files, below the data directory. Null if there were none. */
+  /** The directory that takes the replaced files, relative to the data directory. Null if there were none. */
   kept: z.string().nullable(),
   only: z.array(z.string()).readonly().nullable(),
   walDir: z.string().nullable(),
@@ -71,6 +71,8 @@ export interface Listing {
   readonly user: HostUser | null;
   /** The free space of the data directory, or of the place where it would be created. */
   readonly freeBytes: number;
+  /** Whether a directory can be made beside the data directory, on the same filesystem. */
+  readonly hasRoomBeside: boolean;
   /** The server's user as `uid:gid`, if it is known. */
   readonly owner: string | null;
   readonly hasher: Hasher;
@@ -180,6 +182,7 @@ function parseListing(data: HostData, text: string): Listing {
     }),
     user: pid === undefined ? null : { pid, program, file },
     freeBytes: product(all('room')[0]),
+    hasRoomBeside: all('beside').length > 0 && !mounts.includes(reals[0]?.[0] ?? data.dataDir),
     owner: owner === null ? null : `${owner[1]}:${owner[2] ?? owner[1]}`,
     hasher: all('hasher').length > 0 && crypto.getHashes().includes(BLAKE2.algorithm) ? BLAKE2 : SHA256,
     isCompressed: data.prefersCompression === true && all('gzip').length > 0,

@@ -12,6 +12,8 @@ export interface HostData {
   readonly owner: string | null;
   /** The `uid:gid` for the first files in a directory that belongs to root, if the server is not run by root. */
   readonly firstOwner?: string | null;
+  /** Set if the server's image may delete all of `dataDir` at a start, so that nothing is safe in it. */
+  readonly mayBeDeleted?: boolean;
   /** Compresses the files on their way, if the host has gzip. That is slower than a fast network. */
   readonly prefersCompression?: boolean;
 }

@@ -11,6 +11,8 @@ import { sendFile } from '../../sites/paths/send-file.ts';
 import { scratchDirectory } from '../../sites/paths/unpack-room.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { runTask } from '../../sites/task.ts';
+import { workIn } from '../../sites/data/change.ts';
+import { listData } from '../../sites/data/listing.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import type { UpgradePlan, UpgradeSnapshot } from './upgrade-plan.ts';
@@ -54,12 +56,17 @@ export async function keepSnapshot(
   throw failures[0] ?? new CheckFailedError('no host can be used', '');
 }
 
+async function chooseOnVolume(data: HostServer['data']): Promise<string> {
+  const work = data.mayBeDeleted === true ? workIn(await listData(data)) : WORK_DIRECTORY;
+  return path.posix.join(data.dataDir, `${work}-snapshots`);
+}
+
 /** Returns `host:path`. An earlier snapshot of the same plan is removed once this one is complete. */
 async function storeOn({ host: own, data }: HostServer, taken: DownloadedSnapshot, plan: UpgradePlan): Promise<string> {
   const machine = machineOf(own);
   const host = machine ?? own;
   // Of a pod, only the volume lasts.
-  const onVolume = machine === null ? `${data.dataDir}/${WORK_DIRECTORY}-snapshots` : '';
+  const onVolume = machine === null ? await chooseOnVolume(data) : '';
   const script = shellScript('workflows/upgrade/shell/snapshot-room.sh');
   const [blocks, blockSize, directory] = (await runTask(host, 'make room for a snapshot', script, [onVolume])).split(
     '\n',

@@ -212,6 +212,14 @@ describe('the settings of a server in a container', () => {
     assert.deepEqual(await judge({}, ['sleep', '5'], null), [0, 0]);
   });
 
+  it("show that Bitnami's image may delete the data directory", async () => {
+    const mayDelete = async (image: string, words: string[], variables = {}) =>
+      (await serverOf({ image, words, variables: { ETCD_DATA_DIR: '/data', ...variables } }, {})).data.mayBeDeleted;
+    assert.equal(await mayDelete('bitnamilegacy/etcd:3.5', []), true);
+    assert.equal(await mayDelete('mirror/store:1', ['etcd'], { ETCD_ON_K8S: 'yes' }), true);
+    assert.equal(await mayDelete('quay.io/coreos/etcd:v3.5', ['etcd']), undefined);
+  });
+
   it("show that Bitnami's chart has made the pod", async () => {
     const start = { image: 'bitnami/etcd:3.6', words: [], variables: { ETCD_DATA_DIR: '/data' } };
     const { installation } = kindInContainer(started(start), {})!;

@@ -54,7 +54,14 @@ lock() {
   ln -sn "$me" "$WORK/change.lock"
 }
 
-# Sets $state for a journal. Steps that have not blocked the start yet have changed nothing, and do not count.
+# Sets $journal to the directory of the journal $2 of the data directory $1. That is inside it, unless the server's image
+# may delete it. The work directory is then beside it, and the one inside only holds the lock.
+find_journal() {
+  journal=$1/$WORK/$2
+  [ ! -d "$1$WORK/$2" ] || journal=$1$WORK/$2
+}
+
+# Sets $state for the journal $1 of the data directory $2. Steps that have not blocked the start yet have changed nothing, and do not count.
 read_state() {
   state=none
   [ -f "$1/steps" ] || return 0
@@ -63,7 +70,7 @@ read_state() {
   elif [ -e "$1/blocked" ]; then state=begun
   else
     while IFS=$T read -r step file _; do
-      if [ "$step" = block ] && (cd "$1/../.." && is_blocker "$file"); then state=begun; fi
+      if [ "$step" = block ] && (cd "$2" && is_blocker "$file"); then state=begun; fi
     done <"$1/steps"
   fi
 }

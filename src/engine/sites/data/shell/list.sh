@@ -62,8 +62,8 @@ visit() {
 }
 
 await_swap "$root/$WORK/change.lock"
-for journal in "$root/$WORK"/change-* "$root/$WORK"/undo-*; do
-  read_state "$journal"
+for journal in "$root/$WORK"/change-* "$root/$WORK"/undo-* "$root$WORK"/change-* "$root$WORK"/undo-*; do
+  read_state "$journal" "$root"
   [ "$state" != none ] || continue
   IFS=$T read -r _ note <"$journal/steps" || continue
   printf 'journal\t%s\t%s\t%s\n' "${journal##*/}" "$state" "$note"
@@ -84,6 +84,10 @@ above=$root
 while [ ! -e "$above" ]; do above=$(dirname "$above"); done
 [ -x "$above" ] || refuse unreadable "$above"
 stat -f -c "room$T%a$T%S" "$above/."
+parent=$(dirname "$root")
+if [ ! -L "$root" ] && [ -w "$parent" ] && [ "$(stat -L -c %d "$parent")" = "$(stat -c %d "$above")" ]; then
+  printf 'beside\n'
+fi
 if [ -n "$owner" ]; then
   if uid=$(id -u -- "$owner" 2>/dev/null); then owner=$uid:$(id -g -- "$owner"); fi
   printf 'owner\t%s\n' "$owner"

@@ -2,7 +2,10 @@
 # Arguments: the data directory, the id of the drill, and the directories to mark. Without any, it prints the marks
 # that are missing.
 . ./common.sh
-root=$1 run=$2 list=$1/$WORK/change-$2-marks/list
+root=$1 run=$2
+# The list has to last as long as the journals of the drill.
+list=$root/$WORK/change-$run-marks/list
+for own in "$root$WORK/change-$run"-*; do [ ! -d "$own" ] || list=$root$WORK/change-$run-marks/list; done
 shift 2
 set -e
 if [ $# = 0 ]; then

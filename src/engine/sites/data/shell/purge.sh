@@ -6,7 +6,7 @@ shift 2
 set -e
 rm -rf -- "$root$WORK-replay" "$root/$WORK-replay" "$@"
 for kind in change undo; do
-  for work in "$root/$WORK" "$root"/*/"$WORK"-* "$root"/*/*/"$WORK"-*; do
+  for work in "$root/$WORK" "$root$WORK" "$root"/*/"$WORK"-* "$root"/*/*/"$WORK"-*; do
     [ -d "$work" ] || continue
     [ ! -L "$work" ] || refuse link "$work"
     for kept in "$work/$kind-$run"-*; do
@@ -21,5 +21,5 @@ for mark in "$root"/*/"$WORK-$run"; do
   rm -f -- "$mark"
   rmdir -- "${mark%/*}" 2>/dev/null || true
 done
-rmdir -- "$root/$WORK" "$root"/*/"$WORK"-* "$root"/*/*/"$WORK"-* 2>/dev/null || true
+rmdir -- "$root/$WORK" "$root$WORK" "$root"/*/"$WORK"-* "$root"/*/*/"$WORK"-* 2>/dev/null || true
 [ ! -d "$root" ] || sync "$root"

@@ -3,7 +3,7 @@
 # program, and `gzip` if the input is compressed. Each attempt has its own files, because an earlier one may still be
 # waiting for its input.
 . ./common.sh
-root=$1 owner=$2 journal=$WORK/$3 attempt=$4 keep=$5 hasher=$6 packing=$7
+root=$1 owner=$2 attempt=$4 keep=$5 hasher=$6 packing=$7
 new=$keep/new.$attempt
 set -e
 if [ ! -d "$root" ]; then
@@ -14,14 +14,16 @@ if [ ! -d "$root" ]; then
 fi
 cd "$root"
 [ -z "$owner" ] || give "$owner" .
+find_journal "$PWD" "$3"
+case $keep in ./../*) journal=$keep ;; esac
 for place in "$WORK" "$journal" "${keep%/*}" "$keep"; do [ ! -L "$place" ] || refuse link "$root/$place"; done
-mkdir -p "$journal" "$keep"
+mkdir -p "$WORK" "$journal" "$keep"
 lock
-read_state "$journal"
+read_state "$journal" .
 [ "$state" = none ] || refuse busy "$$"
 # An attempt that never began its swap may have left a copy of the whole database.
-for other in "$WORK"/change-*; do
-  read_state "$other"
+for other in "${journal%/*}"/change-*; do
+  read_state "$other" .
   if [ "$state" = none ] && [ ! -L "${keep%/*}/${other##*/}" ]; then rm -rf "${keep%/*}/${other##*/}"/new.*; fi
 done
 rm -rf "$keep"/new.* "$journal"/steps*

@@ -2,10 +2,12 @@
 # Arguments: the data directory, the journal, the attempt to begin (or nothing, to continue), and `clear` to stop once the
 # old files are out. The start is blocked from before the first file leaves until the last one has arrived.
 . ./common.sh
-root=$1 journal=$WORK/$2 attempt=$3 until=$4
+root=$1 attempt=$3 until=$4
 trap '' HUP PIPE
 set -e
 cd "$root"
+find_journal "$PWD" "$2"
+mkdir -p "$WORK"
 lock
 trap 'rm -f "$WORK/change.lock"' EXIT
 [ ! -e "$journal/done" ] || exit 0

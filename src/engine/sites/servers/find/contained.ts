@@ -24,6 +24,7 @@ import {
   type StartedContainer,
   withProcess,
   withScriptText,
+  findStarter,
 } from './container-start.ts';
 import { isProgramOf, SERVER_KINDS, type ServerKind } from './kinds.ts';
 import type { NextStart } from './observe.ts';
@@ -120,10 +121,14 @@ export async function readContainedServer(
   if (!('dataDir' in facts))
     return withoutDataDirectory(server, { ...facts, error: explain(host, facts.error) }, parts);
   const data = await parts.findData(facts.dataDir, facts.walDir, user);
+  const started = findStarter(container)?.image;
+  const mayBeDeleted = (kind.installation.images ?? []).some(
+    (image) => image.deletesData && (image === started || container.environment.has(image.deletesData.variable)),
+  );
   return {
     ...server,
     facts,
-    data: { ...data, only: kind.installation.memberFiles(settings) },
+    data: { ...data, only: kind.installation.memberFiles(settings), ...(mayBeDeleted && { mayBeDeleted }) },
     ...(read !== planned && { nextStart: compareStarts({ ...read, facts }, planned) }),
   };
 }

@@ -31,7 +31,7 @@ export interface StartedContainer {
 }
 
 /** The image of another maker whose scripts the command runs, and the server's words if those scripts supply them. */
-function findStarter({ image, words, environment }: StartedContainer) {
+export function findStarter({ image, words, environment }: StartedContainer) {
   const expanded = expandShell(words, environment);
   for (const each of SERVER_KINDS.flatMap(({ installation }) => installation.images ?? [])) {
     const { starter } = each;
