@@ -10,6 +10,7 @@ import { describeRange, findReach, planReplay, type Replay } from '../../../oper
 import { refuseRepositoryWithLog } from '../../../operations/replay/repository-as-source.ts';
 import { DOUBTS } from '../../../operations/replay/proof.ts';
 import { openSnapshotSource } from '../../../operations/replay/sources.ts';
+import { countsRevisions } from '../../../products/index.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../../../cluster/pick/backups.ts';
 import { describeObstacle, findLogs } from '../reach.ts';
@@ -169,7 +170,10 @@ export function describeRestoreCourse(
     ...describeNeeds(replay?.base.snapshot ?? snapshot),
     ...findings.filter((each) => !causes.includes(each)).map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
-    ...(isChosen ? [SHIPPER_AFTER_REWIND] : []),
+    // A raised revision shows the shipper that the cluster is not a new one.
+    ...(isChosen && !(countsRevisions(replay.product.name) && backup.options.bumpRevision === undefined)
+      ? [SHIPPER_AFTER_REWIND]
+      : []),
   ];
   return { effect, loss: { verdict, lines: [line, state, ...gap, ...causes.map(describeFinding)] }, risks };
 }
