@@ -23,7 +23,7 @@ describe("etcd's revision after recover run has restored one snapshot again", fu
 
   async function loseRecords(): Promise<void> {
     await theBed().laptop('rm -r case-*');
-    await theBed().root(1, 'rm -r /var/lib/raft-inspector');
+    await theBed().root(1, 'rm -rf /var/lib/raft-inspector');
   }
 
   it('rises for data that is not that of Kubernetes', async () => {

@@ -1,7 +1,8 @@
-// The commands and refusals that `recover run` prints only for a rewind.
+// The commands and refusals that `recover run` prints only for a rewind or a replay.
 import { RefusedError } from '../../engine/errors.ts';
 import { command, placeholder, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import type { RestoreTarget, RunReport } from '../../engine/model/run-report.ts';
+import { DOUBTS } from '../../engine/operations/replay/proof.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import { liveFlags } from '../cluster/live-flags.ts';
 import { repoRestoreFlags, targetFlags } from '../data/flags.ts';
@@ -23,6 +24,19 @@ export function waysPastServing(
   if (productNamed(product).data?.loadKeyRules == null) return [rewind];
   const given = givenFlags(sharedWithKeys, withJoinedLists(flags));
   return [rewind, command('kv restore', [], { ...given, prefix: placeholder('prefix') })];
+}
+
+/** For a replay that is in doubt: the restore without the logs of the hosts, and the replay with its override. */
+export function waysPastDoubt(
+  rule: string,
+  { hosts }: RunReport,
+  shown: ToolCommand<'recover run'>,
+  override: readonly string[],
+): ToolCommand[] {
+  if (!DOUBTS.some((each) => each === rule)) return [];
+  const reached = hosts.filter(({ action }) => action !== 'missing').map(({ host }) => host);
+  const anyway = withFlags(shown, { override: [...override, rule] });
+  return rule === 'history-unproven' ? [withFlags(shown, { replace: [reached.join(',')] }), anyway] : [anyway];
 }
 
 export function withTarget(

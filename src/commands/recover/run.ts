@@ -19,7 +19,13 @@ import { CaseCommand } from '../../cli/recover/case-command.ts';
 import { askForAttestation, askForHosts, askForService, offerProfile } from '../../cli/recover/guide.ts';
 import { BUMP_SUMMARY, SALVAGE_SUMMARY } from '../../cli/recover/plan-flags.ts';
 import { showInstruction } from '../../cli/render/new-member.ts';
-import { refuseStaleConfirmation, pointFlags, waysPastServing, withTarget } from '../../cli/recover/rewind.ts';
+import {
+  refuseStaleConfirmation,
+  pointFlags,
+  waysPastDoubt,
+  waysPastServing,
+  withTarget,
+} from '../../cli/recover/rewind.ts';
 import { answerUnproven } from '../../cli/recover/source-check.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { OtherTargetError } from '../../engine/workflows/recover/run/rewind.ts';
@@ -229,7 +235,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
     const severe = whySevere(preview);
     const again = withFlags(shown, executeFlags(preview.confirm, true));
     this.keepIn(preview.caseDir);
-    if (conflict !== null) return answerConflict(conflict, preview, shown, flags);
+    if (conflict !== null) return answerConflict(conflict, preview, shown, flags, this.globals.override);
     if (flags.execute !== true && (preview.installer?.steps.length ?? 0) > 0)
       return { data: preview, screen: (style) => runLines(preview, style) };
     if (prepared.obstacles.length > 0) throw this.refuse({ ...prepared, preview }, shown);
@@ -353,6 +359,7 @@ function answerConflict(
   preview: RunReport,
   shown: ToolCommand<'recover run'>,
   flags: RunFlags,
+  overrides: readonly string[],
 ): Answer<RunReport> {
   const rule = 'rule' in conflict && typeof conflict.rule === 'string' ? conflict.rule : 'no-source';
   return {
@@ -362,6 +369,7 @@ function answerConflict(
     exits: [conflict.exitCode],
     next: [
       ...(preview.offersSalvage ? [withFlags(shown, { salvage: true })] : []),
+      ...waysPastDoubt(rule, preview, shown, overrides),
       ...(rule === 'cluster-serves' ? waysPastServing(preview, shown, flags) : conflict.next),
     ],
     screen: (style) => runLines(preview, style, conflict.hint),

@@ -51,7 +51,7 @@ async function downloadFile({
     file,
     stored: await describeStored(snapshot, undefined, file),
     until: undefined,
-    completeAtMs: takenAt === null ? null : Date.parse(takenAt),
+    completeAtMs: takenAt === null || snapshot.isUnconfirmed ? null : Date.parse(takenAt),
     flaw: null,
   };
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
+import { waysPastDoubt } from '../../../../../src/cli/recover/rewind.ts';
+import { command, formatCommand } from '../../../../../src/engine/model/command.ts';
 import fs from 'node:fs';
-import { formatCommand } from '../../../../../src/engine/model/command.ts';
 import type { RestoreTarget, RunReport } from '../../../../../src/engine/model/run-report.ts';
 import { NO_RECORDS } from '../../../../../src/engine/operations/change/records.ts';
 import { RunJournal } from '../../../../../src/engine/workflows/recover/run/journal.ts';
@@ -92,4 +93,18 @@ describe('recover run: the flags of a rewind', () => {
       assert.equal(code, 2);
       assert.match(stderr, message);
     });
+});
+
+describe('a replay that is not proven to continue its snapshot', () => {
+  it('offers the snapshot alone first, and keeps what was given', () => {
+    const shown = command('recover run', [], { host: ['a,b,c'], snapshot: 'x.db', override: ['nodes-unreachable'] });
+    const hosts = [{ host: 'a' }, { host: 'b' }, { host: 'c', action: 'missing' }];
+    const given = 'raft-inspector recover run --host a,b,c --snapshot x.db --override nodes-unreachable';
+    const ways = (rule: string) =>
+      waysPastDoubt(rule, { hosts } as unknown as RunReport, shown, ['nodes-unreachable']).map((way) =>
+        formatCommand(way),
+      );
+    assert.deepEqual(ways('history-unproven'), [`${given} --replace a,b`, `${given} --override history-unproven`]);
+    assert.deepEqual(ways('other-history'), []);
+  });
 });
