@@ -67,6 +67,13 @@ describe('simulated outages', () => {
     assert.ok(outcomes.filter(({ isRepaired }) => isRepaired).length > 0.7 * outcomes.length);
   });
 
+  it('asks again before it rebuilds beside a half-grown cluster that has fallen silent', async () => {
+    for (const seed of [141, 682, 817, 881]) {
+      const { trail, violation } = await simulate(seed, { job: 'no-notes' });
+      assert.equal(violation, null, trail.join('\n'));
+    }
+  });
+
   it('stops each kind of bad release, and takes it back', async () => {
     const outcomes = await keepPromises(SEEDS / 3, { job: 'release' });
     const told = outcomes.flatMap(({ trail }) => trail).join('\n');

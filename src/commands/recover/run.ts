@@ -217,6 +217,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
       dataOnHosts: flags['no-data-on-hosts'] !== true || flags.execute !== true,
       repairsValues: flags['repair-values'],
       isPreview: flags.execute !== true,
+      confirm: flags.confirm,
       isConfirmed: flags.execute === true && flags.confirm !== undefined,
       progress: this.progress,
       onWarning: showWarning,
@@ -310,7 +311,9 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
     const error = unknownService ?? first;
     const salvage = preview.offersSalvage ? [withFlags(shown, { salvage: true })] : [];
     if (error instanceof SilentMajorityError) {
-      const attested = { override: [...this.globals.override, error.rule], ...executeFlags(preview.confirm, true) };
+      // The commands of an installer are typed by the operator.
+      const execute = preview.installer === undefined && executeFlags(preview.confirm, true);
+      const attested = { override: [...new Set([...this.globals.override, error.rule])], ...execute };
       return withPartialResult(error, { data: preview, next: [withFlags(shown, attested), ...salvage] });
     }
     const own = error instanceof UnseenHostsError ? error.waysOn(shown) : error.next;

@@ -118,7 +118,7 @@ export class NoNotes {
       if (isChange && (last.exit === EXIT.ok || (last.exit === EXIT.partial && last.problem === null))) break;
       const next = last.exit === null ? last.words : last.next.find((each) => idOf(each) === idOf(words));
       if (next === undefined) break;
-      if (next.includes('nodes-unreachable') && !last.words.includes('nodes-unreachable') && !this.makeSure()) break;
+      if (last.problem?.rule === 'nodes-unreachable' && !this.makeSure()) break;
       ends.push(await (last.exit === null ? operator.type(next) : operator.follow(last, next)));
     }
     return ends;

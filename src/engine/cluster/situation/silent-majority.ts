@@ -28,8 +28,8 @@ export function showOldVoter({ id, name, addresses }: OldVoter): string {
 
 /** An orchestrator knows more about its pods, and `guardRebuild` judges those. */
 export function refuseSilentMajority(notes: Deliberation, decision: Decision): RefusedError | null {
-  const { workload, installer, flags } = notes.facts;
-  if (decision.source === null || decision.renewsLog || workload !== undefined || installer !== undefined) return null;
+  const { workload, flags } = notes.facts;
+  if (decision.source === null || decision.renewsLog || workload !== undefined) return null;
   if (flags.isCutOff === true || notes.isOverridden('nodes-unreachable')) return null;
   const silent = listSilent(notes, decision);
   if (silent === null) return null;

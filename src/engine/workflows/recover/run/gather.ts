@@ -2,6 +2,7 @@ import { describeProduct } from '../../../cluster/inquire.ts';
 import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { machineOf } from '../../../sites/containers/container-host.ts';
 import type { Host } from '../../../sites/host.ts';
+import { listOverrides } from './attestation.ts';
 import type { RunBackup } from './backup.ts';
 import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from '../../../cluster/situation/facts.ts';
 import { listGivenUp } from './given-up.ts';
@@ -34,7 +35,7 @@ export function gatherFacts(sources: Sources): CourseFacts {
       keep: options.keep ?? null,
       replace: options.replace ?? [],
       selfAddress: options.selfAddress ?? null,
-      overrides: options.overrides ?? [],
+      overrides: listOverrides(sources.runCase.journal, options),
       ...(options.drill !== undefined && { isCutOff: true }),
       salvage: options.salvage === true ? 'partial' : 'exact',
     },

@@ -79,6 +79,8 @@ export interface RunOptions {
   readonly isPreview?: boolean;
   /** Set if `execute` follows without a question. The hosts are then locked before they are surveyed. */
   readonly isConfirmed?: boolean;
+  /** What was given to `--confirm`. */
+  readonly confirm?: string | undefined;
   /** Set if the run is a part of another change, whose lock it shares. It then continues no run of another operator. */
   readonly within?: Change;
   /** Set for a restore drill, which has its own record on the hosts, and takes every change back itself. */

@@ -13,6 +13,7 @@ import { orElse } from '../../../system/or-else.ts';
 import type { ReportedRun } from '../report/from-run.ts';
 import { writeRunReport } from '../report/page.ts';
 import { readRunRecord, RUN_FILE } from '../report/read-case.ts';
+import { findNewWord } from './attestation.ts';
 import { type Course, NO_BLOCKS } from './course.ts';
 import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import { type JournalLine, RunJournal } from './journal.ts';
@@ -44,7 +45,14 @@ export function previewCourse(
     state: 'preview',
     situation: course.situation,
     summary: course.summary,
-    confirm: findEarlierWord(earlier) ?? course.clusterId ?? course.memberId ?? [...order].sort()[0] ?? '',
+    // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
+    confirm:
+      findNewWord(course, forecast, journal, options) ??
+      earlier.at(-1)?.confirm ??
+      course.clusterId ??
+      course.memberId ??
+      [...order].sort()[0] ??
+      '',
     product: survey.hosts[0]?.server.product.name ?? '',
     fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
@@ -73,14 +81,6 @@ export function previewCourse(
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
   };
-}
-
-/**
- * A rebuild changes the cluster id, and the same command must be able to continue afterwards. A rewind has its own
- * word, also within a run that began as something else.
- */
-function findEarlierWord(earlier: readonly Pick<RunReport, 'rewind' | 'confirm'>[]): string | undefined {
-  return (earlier.find(({ rewind }) => rewind !== undefined) ?? earlier[0])?.confirm;
 }
 
 /** A run that is continued has the state that was confirmed. */
