@@ -122,7 +122,13 @@ export class RunJournal {
   get lines(): JournalLine[] {
     const lines = this.recorded;
     const dropped = [...this.dropped, ...this.all('confirmed', lines).flatMap((line) => line.dropped ?? [])];
-    return lines.filter((line) => !listChanges(line).some(({ changeId }) => dropped.includes(changeId)));
+    let isOfDropped = false;
+    return lines.filter((line) => {
+      const isDropped = listChanges(line).some(({ changeId }) => dropped.includes(changeId));
+      if (line.event === 'rebuild') isOfDropped = isDropped;
+      // A rebuild that was taken back has got this far.
+      return !isDropped && !(isOfDropped && ['rebuilt', 'starting', 'taking-back'].includes(line.event));
+    });
   }
 
   /** The lines of the incidents before the last. */
