@@ -28,6 +28,7 @@ import {
 } from '../../cli/recover/rewind.ts';
 import { answerUnproven } from '../../cli/recover/source-check.ts';
 import type { Style } from '../../cli/render/style.ts';
+import { NoRoomForCopyError } from '../../engine/workflows/recover/run/given-up.ts';
 import { OtherTargetError } from '../../engine/workflows/recover/run/rewind.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines, standingLines } from '../../cli/render/run.ts';
@@ -215,6 +216,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
       overrides: override,
       rehearsal: flags['skip-rehearsal'] ? undefined : rehearsal,
       dataOnHosts: flags['no-data-on-hosts'] !== true || flags.execute !== true,
+      mayKeepCopy: flags['no-data-on-hosts'],
       repairsValues: flags['repair-values'],
       isPreview: flags.execute !== true,
       confirm: flags.confirm,
@@ -315,6 +317,10 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
       const execute = preview.installer === undefined && executeFlags(preview.confirm, true);
       const attested = { override: [...new Set([...this.globals.override, error.rule])], ...execute };
       return withPartialResult(error, { data: preview, next: [withFlags(shown, attested), ...salvage] });
+    }
+    if (error instanceof NoRoomForCopyError) {
+      const here = { 'data-on-hosts': false, 'no-data-on-hosts': true };
+      return withPartialResult(error, { data: preview, next: [withFlags(shown, here)] });
     }
     const own = error instanceof UnseenHostsError ? error.waysOn(shown) : error.next;
     const next = error instanceof OtherPasswordError ? [withFlags(shown, { 'reset-password': true })] : own;

@@ -15,6 +15,12 @@ export interface KeptCopy {
   readonly isVerified: boolean;
 }
 
+/** How many more bytes the disk needs to have free for `keepCopy`. */
+export function lackForCopy(listing: Listing): number {
+  const bytes = listing.files.reduce((sum, file) => sum + (isSpareFile(file.path) ? 0 : file.bytes), 0);
+  return Math.max(0, 2 * bytes + SPARE_BYTES - (chooseHome(listing, { files: [] }) ?? listing).freeBytes);
+}
+
 /**
  * Copies the member's files on their own disk, and compares the copy with them. It returns null, and copies nothing, if
  * that would take space that the server needs.
@@ -24,8 +30,7 @@ export async function keepCopy(listing: Listing, copyId: string): Promise<KeptCo
   const { data } = listing;
   const files = listing.files.filter((file) => !isSpareFile(file.path));
   const home = chooseHome(listing, { files: [] });
-  const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-  if ((home ?? listing).freeBytes < 2 * bytes + SPARE_BYTES) return null;
+  if (lackForCopy(listing) > 0) return null;
   const work = `${data.dataDir}/${workIn(listing, home)}`;
   const name = `copy-${copyId}`;
   const input = [...files.map((file) => `${file.source}\t${file.path}`), 'end'].map((line) => Buffer.from(`${line}\n`));

@@ -30,6 +30,7 @@ import { disksOf } from './disks.ts';
 import { describeHalfSwapped } from './earlier-run.ts';
 import { forecastRebuild } from './forecast-rebuild.ts';
 import { gatherFacts, type Sources } from './gather.ts';
+import { findLackOfRoomForCopies } from './given-up.ts';
 import { isUnderWay } from './grow.ts';
 import { leaveToInstaller, ownerIn } from './installer-procedure.ts';
 import { checkAgainstBackup } from './logins.ts';
@@ -59,9 +60,10 @@ export async function chooseCourse(sources: Sources): Promise<Chosen> {
   ]);
   const bound = gatherer.bind(decision);
   const { course } = bound;
-  const [givingUp, original] = await Promise.all([
+  const [givingUp, original, lackOfRoom] = await Promise.all([
     forecastGivingUp(witnesses, decision, sources.options.hosts, sources.runCase.journal.rebuild),
     judgeOriginal(course, feeder, witnesses, sources),
+    findLackOfRoomForCopies(course, sources.options),
   ]);
   const { blocks, forecast: blocking } =
     ownerIn(sources) === undefined ? await planBlocks(course, sources.options, original.serves) : { forecast: {} };
@@ -71,6 +73,7 @@ export async function chooseCourse(sources: Sources): Promise<Chosen> {
     original.forecast,
     { warnings },
     forecast,
+    { obstacles: lackOfRoom },
     givingUp,
     blocking,
   ]);

@@ -1,19 +1,44 @@
 // Keeps the writes that a run gives up, and says where they are.
 import path from 'node:path';
-import { keepCopy } from '../../../sites/data/keep-copy.ts';
-import { listData } from '../../../sites/data/listing.ts';
+import { RefusedError } from '../../../errors.ts';
+import { keepCopy, lackForCopy } from '../../../sites/data/keep-copy.ts';
+import { listData, type Listing } from '../../../sites/data/listing.ts';
 import { updateMirror } from '../../../sites/data/mirror.ts';
 import { commandText } from '../../../model/command.ts';
+import { showSize } from '../../../model/measure-words.ts';
 import type { GivenUpWrites } from '../../../model/run-report.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { syncTree } from '../../../operations/install/build.ts';
-import type { Course } from './course.ts';
+import { type Course, hostsWith } from './course.ts';
 import { dataOf } from './disks.ts';
 import { RunJournal } from './journal.ts';
+import type { RunOptions } from './options.ts';
 import { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
-/** A start may overwrite entries of the log, so the files are copied first: on their host if it has room, or else here. */
+/** A copy can be kept only on this machine, and the operator has not allowed that. */
+export class NoRoomForCopyError extends RefusedError {
+  constructor(listing: Listing) {
+    super(
+      'no-space',
+      `the start of ${listing.data.host.name} may cut its log, and its disk lacks ${showSize(lackForCopy(listing))} for a copy of the data`,
+      'Free some space there, or add --no-data-on-hosts, which keeps the copy with its secrets on this machine',
+    );
+  }
+}
+
+/** The hosts whose start may overwrite entries of their log. */
+export function listCopiedHosts(course: Course): SurveyedHost[] {
+  return hostsWith(course, 'start').filter(({ name }) => course.atRisk.some(({ host }) => host === name));
+}
+
+export async function findLackOfRoomForCopies(course: Course, options: RunOptions): Promise<RefusedError[]> {
+  if (options.mayKeepCopy === true) return [];
+  const listings = await Promise.all(listCopiedHosts(course).map(({ server }) => listData(server.data)));
+  return listings.filter((listing) => lackForCopy(listing) > 0).map((listing) => new NoRoomForCopyError(listing));
+}
+
+/** Copies the files of such a host first: on the host if it has room, or else here, if that is allowed. */
 export function copyBeforeStart(steps: Steps, host: SurveyedHost): Promise<void> {
   const { journal, runCase, options } = steps;
   return steps.take('backup', host, async () => {
@@ -23,6 +48,7 @@ export function copyBeforeStart(steps: Steps, host: SurveyedHost): Promise<void>
     const place = onHost === null ? path.resolve(runCase.directory, `kept-${copyId}`) : placeOn(host, onHost.directory);
     let isVerified = onHost?.isVerified;
     if (onHost === null) {
+      if (options.mayKeepCopy !== true) throw new NoRoomForCopyError(listing);
       isVerified = (await updateMirror(listing, place, options.progress)).user === null;
       syncTree(place, REAL_FILES);
     }

@@ -29,7 +29,7 @@ import { withConnection } from '../../../live/with-connection.ts';
 import { NO_JOURNAL } from '../../../operations/members/step-journal.ts';
 import { evenOutBlocks } from './block-voters.ts';
 import { type Course, type HostCourse, hostsWith } from './course.ts';
-import { copyBeforeStart, placeOn } from './given-up.ts';
+import { copyBeforeStart, listCopiedHosts, placeOn } from './given-up.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -53,8 +53,7 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
   const strays = isRebuilt
     ? []
     : joiners.filter((host) => ((isDisturbed && isOutside(host)) || first.includes(host)) && !isUnderWay(steps, host));
-  const copied = starters.filter(({ name }) => course.atRisk.some(({ host }) => host === name));
-  await settleAll(copied.map((host) => copyBeforeStart(steps, host)));
+  await settleAll(listCopiedHosts(course).map((host) => copyBeforeStart(steps, host)));
   await steps.stop(strays);
   await evenOutBlocks(steps, course);
 

@@ -70,6 +70,8 @@ export interface RunOptions {
   readonly rehearsal?: RehearsalServerOptions | undefined;
   /** Keeps the backup on each host, and fetches only what the decision and the rewrite need. */
   readonly dataOnHosts?: boolean | undefined;
+  /** Whether stored values may stay in the case. A preview has this too, although it keeps none. */
+  readonly mayKeepCopy?: boolean | undefined;
   /** Whether the values that the check of the source finds damaged are put right in the running cluster. */
   readonly repairsValues?: boolean | undefined;
   readonly unsealCommand?: string | undefined;
