@@ -110,5 +110,7 @@ describe('a suggested command', () => {
       'member add b --host a --token-file <file> --unseal-command <command>',
     );
     assert.doesNotMatch(commandText('recover run', [], secrets), /swordfish/);
+    give('snapshot follow', { repo: 'r', check: 'etcdctl --user root:swordfish get a' });
+    assert.equal(next(command('snapshot rehearse')), 'snapshot rehearse --repo r --check <command>');
   });
 });

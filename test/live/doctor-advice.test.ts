@@ -19,6 +19,8 @@ interface Report {
   readonly steps: { id: string }[];
 }
 
+const HAS_ROOM = ['--override', 'room-unknown'];
+
 describe('live: the advice of doctor works on etcd', function () {
   this.timeout(240_000);
   let trio: EtcdTrio;
@@ -72,12 +74,14 @@ describe('live: the advice of doctor works on etcd', function () {
       await put();
       await put();
       assert.deepEqual(run('doctor', ...trio.words).steps(), ['defragment n1']);
-      assert.equal(run('doctor', ...trio.words, '--execute').check('database').ok, true);
+      const blind = run('doctor', ...trio.words, '--execute');
+      assert.deepEqual([blind.code, blind.envelope.error?.rule], [4, 'room-unknown']);
+      assert.equal(run(...splitWords(blind.envelope.next[0] ?? '').slice(1)).check('database').ok, true);
 
       await fillTo(3_500_000);
-      const full = run('doctor', ...trio.words);
+      const full = run('doctor', ...trio.words, ...HAS_ROOM);
       assert.deepEqual([full.code, full.check('alarms').ok, full.steps()], [3, true, ['compact', 'defragment n1']]);
-      assert.equal(run('doctor', ...trio.words, '--execute', '--yes').code, 2);
+      assert.equal(run('doctor', ...trio.words, '--execute', '--yes', ...HAS_ROOM).code, 2);
       assert.equal(run(...splitWords(full.envelope.next[0] ?? '').slice(1)).envelope.data.state, 'done');
     });
 
@@ -105,7 +109,7 @@ describe('live: the advice of doctor works on etcd', function () {
     await follow(raised.check('alarms').fix, '--execute', '--confirm', clusterId);
     await trio.kill('n3', { wipe: true });
     const stale = await until('the removal', () => {
-      const seen = run('doctor', ...two);
+      const seen = run('doctor', ...two, ...HAS_ROOM);
       return seen.steps().length > 0 && seen;
     });
     assert.match(stale.check('alarms').fix ?? '', /was removed, and the others hold equal data/);

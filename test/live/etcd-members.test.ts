@@ -105,7 +105,7 @@ describe('live: members of etcd that died, came back empty or moved', function (
     );
     for (const key of Array.from({ length: 20 }, (_, at) => `k${at}`))
       etcdctl(trio.endpoints, ['del', key], etcdBinaries('3.5'));
-    const cured = doctor('--execute');
+    const cured = doctor('--execute', '--override', 'room-unknown');
     assert.equal(cured.code, 0, JSON.stringify(cured.envelope));
     assert.match(etcdctl(trio.endpoints, ['put', 'again', 'x'], etcdBinaries('3.5')), /OK/);
   });

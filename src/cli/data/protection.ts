@@ -3,7 +3,7 @@ import path from 'node:path';
 import { findObjectStoreScheme } from '../../engine/model/repository-location.ts';
 import { pathExists } from '../../engine/system/permission.ts';
 import type { MemberList } from '../../engine/live/member-list.ts';
-import { command } from '../../engine/model/command.ts';
+import { command, placeholder, suggestAlso } from '../../engine/model/command.ts';
 import { checkStatus, type DoctorCheck, overallState, wrong } from '../../engine/model/doctor-check.ts';
 import { readCatalog } from '../../engine/workflows/repository/catalog.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
@@ -35,6 +35,7 @@ export async function examineRepository(
 ): Promise<Answer<ProtectionReport>> {
   const store = await openRepository(repo);
   const catalog = await readCatalog(store);
+  if (catalog.backups.some(({ record }) => record.recipients.length > 0)) suggestAlso('identity', placeholder('file'));
   const found = await readProtection(store, catalog, maxAgeMs);
   const judged = checkFindings(catalog);
   const missing = checkDirectory(repo);

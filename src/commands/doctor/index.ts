@@ -27,10 +27,19 @@ import {
   NoListError,
 } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
+import { hostsOf } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
-import { type InspectorError, NoClusterError, UnreachableError, UsageError } from '../../engine/errors.ts';
-import { command, type Command, type ConnectionFlags, formatCommand } from '../../engine/model/command.ts';
+import { InspectorError, NoClusterError, RefusedError, UnreachableError, UsageError } from '../../engine/errors.ts';
+import {
+  command,
+  type Command,
+  type ConnectionFlags,
+  formatCommand,
+  type ToolCommand,
+  withFlags,
+} from '../../engine/model/command.ts';
+import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 
 const TIMEOUT_MS = 5000;
@@ -54,7 +63,8 @@ interval between snapshots, or 26 hours if there is none, unless you give --max-
 
 An etcd database that is full rejects writes. With --execute, this command defragments one member at a time (the leader
 last) once 70% of the quota is used. If that is not enough, it compacts the history first. It then clears the NOSPACE
-alarm. It clears a corruption alarm only if its member was removed and all voters hold equal data.
+alarm. It begins only if each disk has room for a copy of the database, which it sees only with hosts. It clears a
+corruption alarm only if its member was removed and all voters hold equal data.
 
 Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
 not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
@@ -81,6 +91,7 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
 
   protected async execute(): Promise<Answer<DoctorData>> {
     const { flags } = await this.parse(Doctor);
+    this.checkOverrides(OVERRIDES.doctor);
     if (flags.log !== undefined) {
       const [other] = Object.keys(givenFlags(Doctor.flags, { ...flags, log: undefined, 'cluster-kind': undefined }));
       if (other !== undefined) throw new UsageError(`--log and --${other} cannot be combined`, 'Give one of them');
@@ -141,7 +152,8 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     const { verbose } = this.globals;
     const work = async (opened: OpenedCluster) => {
       const { cluster, isLab, connection } = opened;
-      const [found, verdict] = await this.look(opened, true);
+      const [seen, verdict] = await this.look(opened, true);
+      const found = flags.execute === true ? this.withoutRefused(seen, verdict, opened) : seen;
       const others = await findChanges(opened, found.list);
       const report = buildReport(cluster.kind, found, verdict, false);
       const preview = (style: Style): Lines => doctorLines(report, [], style);
@@ -155,11 +167,15 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       // Defragmenting replaces the file at the path of the database.
       await (await import('../../engine/operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
       await whileLocked(opened, found.list, { command: 'doctor', kind: null, lock: 'optional' }, () => {
-        this.changing(executeCommand(found, connection));
+        this.changing(this.executeCommand(found, connection));
         return applyCures(cluster, found.cures, {
           timeoutMs: flags['step-timeout'] ?? STEP_MS,
           pause: REAL_CLOCK.pause,
           begun: (cure) => this.progress(0, 0, describeCure(cure)),
+        }).catch((error: unknown) => {
+          // A step that has failed may have left something behind, so the cluster has to be examined again.
+          if (!(error instanceof InspectorError) || error instanceof RefusedError) throw error;
+          throw withPartialResult(error, { data: null, next: [command('doctor')] });
         });
       });
       const [after, left] = await this.look(opened, false);
@@ -175,12 +191,31 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     });
   }
 
+  /** An alarm of a removed member can be ended without any room. @throws {RefusedError} If no step is left. */
+  private withoutRefused(found: Examination, { refusal }: Investigation, opened: OpenedCluster): Examination {
+    if (refusal === null) return found;
+    const cures = found.cures.filter(({ kind }) => kind === 'end-stale-alarm');
+    if (refusal.rule === 'no-space' && cures.length > 0) return { ...found, cures };
+    if (refusal.rule === 'no-space') throw refusal;
+    const again = this.executeCommand(found, opened.connection);
+    const hosts = opened.hosts === null ? hostsOf(found.list) : [];
+    const onHosts =
+      hosts.length === 0 ? [] : [withFlags(again, { endpoint: undefined, from: undefined, host: hosts.join(',') })];
+    const attested = withFlags(again, { override: [...this.globals.override, refusal.rule] });
+    throw withPartialResult(refusal, { data: null, next: [...onHosts, attested] });
+  }
+
+  private executeCommand({ list, cures }: Examination, connection: ConnectionFlags): ToolCommand<'doctor'> {
+    const flags = executeFlags(list.clusterId, whySevere(cures) !== null);
+    return command('doctor', [], { ...connection, ...flags, override: this.globals.override });
+  }
+
   /** @param offersSteps False once they have been taken, so that the same command is not suggested again. */
   private async look(opened: OpenedCluster, offersSteps: boolean): Promise<[Examination, Investigation]> {
     const { cluster, connection } = opened;
     const hosts =
       opened.hosts && (await import('../../engine/workflows/doctor/diagnose/gather.ts')).beginExamination(opened.hosts);
-    const subject = { kind: cluster.kind, connection, hosts, execute: null };
+    const subject = { kind: cluster.kind, connection, hosts, execute: null, overrides: this.globals.override };
     this.progress(0, 0, 'asking the members, twice');
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const examined = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch(async (failure: unknown) => {
@@ -191,7 +226,7 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       check.fix === undefined ? check : { ...check, fix: nameCluster(check.fix, connection) },
     );
     const found = { ...examined, checks };
-    const execute = offersSteps && found.cures.length > 0 ? executeCommand(found, connection) : null;
+    const execute = offersSteps && found.cures.length > 0 ? this.executeCommand(found, connection) : null;
     if (hosts !== null) this.progress(0, 0, 'examining the hosts');
     return [found, await investigate(found, { ...subject, execute })];
   }
@@ -231,10 +266,6 @@ function chooseNext(repairs: readonly Command[], { isRunning, next }: OtherChang
   const recoveries = next.filter((each) => 'id' in each && each.id === 'recover run');
   const all = isRunning ? [] : [...recoveries, ...repairs, ...next];
   return [...new Map(all.map((each) => [formatCommand(each), each])).values()];
-}
-
-function executeCommand({ list, cures }: Examination, connection: ConnectionFlags): Command {
-  return command('doctor', [], { ...connection, ...executeFlags(list.clusterId, whySevere(cures) !== null) });
 }
 
 /** A scheduled `--execute --yes` must not discard the history of a cluster that still accepts writes. */

@@ -24,6 +24,8 @@ export interface HealthRules {
   readonly disarmCommand: string | null;
   /** How to keep the history of keys from filling the database. Null if the product keeps none. */
   readonly compactionAdvice: string | null;
+  /** The name of the file into which a defragmentation copies the database. Absent if the product has none. */
+  readonly defragmentCopy?: RegExp;
   /** Whether `recover plan --new-address` can give all voters new addresses. Otherwise one member is recovered. */
   readonly movesAllVoters: boolean;
 

@@ -1,6 +1,7 @@
 // Decides which of the operator's flags a suggested command repeats. The code that suggests a command only says what is
 // particular to it. A flag that it mentions, even without a value, is left as it is.
 import { isRecord } from './is-record.ts';
+import { hideSecrets } from './secrets.ts';
 
 type Flags = Readonly<Record<string, unknown>>;
 
@@ -35,6 +36,7 @@ const OF_THIS_MACHINE = [
 ];
 /** The operator's commands that may hold keys. */
 const MAY_HOLD_KEYS = ['unseal-command', 'encryption-key-command'];
+const SHELL_COMMANDS = /^(?:check$|hook-|service-)/;
 /** What `<(…)` turns into. It is gone when this command has ended. */
 const PIPE = /^\/(?:dev|proc\/self)\/fd\/\d+$/;
 
@@ -111,12 +113,17 @@ function listHostOptions(flags: Flags, given: Flags): string[] {
 }
 
 function withoutSecrets(flags: Flags, given: Given): Flags {
-  const shown = Object.entries(flags).map(([name, value]) => {
-    if (typeof value !== 'string' || value !== given.flags[name]) return [name, value];
-    // A runbook is asked to store the command that unseals.
-    if (MAY_HOLD_KEYS.includes(name) && given.id !== 'runbook render') return [name, { unquoted: '<command>' }];
-    return [name, PIPE.test(value) ? { unquoted: '<file>' } : value];
-  });
+  const hide = (name: string, value: unknown): unknown => {
+    if (typeof value !== 'string' || ![given.flags[name]].flat().includes(value)) return value;
+    const holdsSecret = MAY_HOLD_KEYS.includes(name) || (SHELL_COMMANDS.test(name) && hideSecrets(value) !== value);
+    // A runbook is asked to store the operator's commands.
+    if (holdsSecret && given.id !== 'runbook render') return { unquoted: '<command>' };
+    return PIPE.test(value) ? { unquoted: '<file>' } : value;
+  };
+  const shown = Object.entries(flags).map(([name, value]) => [
+    name,
+    Array.isArray(value) ? value.map((each) => hide(name, each)) : hide(name, value),
+  ]);
   return Object.fromEntries(shown) as Flags;
 }
 

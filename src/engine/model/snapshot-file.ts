@@ -65,3 +65,11 @@ export interface SnapshotFileReport {
 export function serversOf({ confState }: SnapshotFileReport): string[] {
   return [...(confState?.voters ?? []), ...(confState?.learners ?? [])];
 }
+
+/** The size of the state. An archive is smaller, because it is compressed. */
+export function stateBytes({ bytes, parts }: SnapshotFileReport): number {
+  return Math.max(
+    bytes,
+    parts.reduce((sum, part) => sum + (part.bytes ?? 0), 0),
+  );
+}

@@ -120,6 +120,17 @@ export const REQUESTS = {
       remedy:
         'Check `--cacert`, `--cert` and `--key`. For etcd, also check `ETCDCTL_USER`. For S3, check the policy of the bucket.',
     },
+    'no-space': {
+      cause:
+        'For `doctor --execute`, a disk has no room for the copy of the database that a defragmentation writes, or holds the copy of a failed one.',
+      remedy: 'Free some space, or delete that copy with the printed command.',
+      overrideNote: 'only if the keys fit without their history',
+    },
+    'room-unknown': {
+      cause:
+        'A defragmentation writes a copy of the database, and the free space on the disk of a member was not seen.',
+      remedy: 'Name every member with `--host`, `--statefulset` or `--container`.',
+    },
     'request-too-large': {
       cause: 'etcd does not accept a value of this size.',
       remedy: "Store the value elsewhere, or raise the members' `--max-request-bytes`.",

@@ -22,6 +22,7 @@ const APPLY = ['certain-loss', 'other-plan', 'others-unidentified'] as const;
  * The rules that `--override` can lift, by command. This part of the catalogue has no texts, so commands can load it.
  */
 export const OVERRIDES = {
+  doctor: ['no-space', 'room-unknown'],
   'recover plan': PLAN,
   'recover apply': APPLY,
   'recover rehearse': [...APPLY, 'not-isolated'],

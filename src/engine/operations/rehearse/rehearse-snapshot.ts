@@ -19,15 +19,15 @@ import { commandText } from '../../model/command.ts';
 import { showList, showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import { stateOfSnapshot } from '../../model/state-as-of.ts';
-import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { type SnapshotFileReport, stateBytes } from '../../model/snapshot-file.ts';
 import type { SnapshotPhase, SnapshotRehearsal } from '../../model/verify-report.ts';
 import { scratchRoom } from '../../sites/paths/unpack-room.ts';
 import { findProduct, loadReaders, productNamed, SNAPSHOT_FORMATS } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
 import type { Keyring } from '../../model/keyring.ts';
-import { REAL_FILES } from '../../system/file-ops.ts';
 import { isTimeUp } from '../../system/time-limit.ts';
 import { retry } from '../../system/wait.ts';
+import { OTHER_SCRATCH, Room } from '../../system/room.ts';
 import { isDenied, isTransient } from '../../live/failures.ts';
 import { restoreSnapshot, UNVERIFIED } from '../restore/restore.ts';
 import { verifySnapshotPath } from '../snapshot/index.ts';
@@ -311,26 +311,13 @@ class SnapshotSubject implements Subject {
   }
 }
 
-/** The size of the state. An archive is smaller, because it is compressed. */
-function stateBytes({ bytes, parts }: SnapshotFileReport): number {
-  return Math.max(
-    bytes,
-    parts.reduce((sum, part) => sum + (part.bytes ?? 0), 0),
-  );
-}
-
 function callOptions({ startMs, snapshot }: RestoredCopy): { timeoutMs: number } {
   return { timeoutMs: startMs ?? CALL_MS + Math.round(stateBytes(snapshot) / BYTES_PER_MS) };
 }
 
 /** Besides the restored state, there may be a snapshot that the server takes of it, and the archive of that. */
 function refuseLackOfRoom(root: string, snapshot: SnapshotFileReport): void {
-  const free = REAL_FILES.freeBytes(root);
-  const needed = 2 * stateBytes(snapshot) + snapshot.bytes + SPARE_BYTES;
-  if (free === null || free >= needed) return;
-  throw new RefusedError(
-    'no-space',
-    `${showSize(free)} are free in ${path.dirname(root)}, and the rehearsal needs about ${showSize(needed)}`,
-    'Name a directory with more room with --scratch',
+  new Room(path.dirname(root), 'the rehearsal', OTHER_SCRATCH).require(
+    2 * stateBytes(snapshot) + snapshot.bytes + SPARE_BYTES,
   );
 }

@@ -8,7 +8,7 @@ import type { Finding } from '../../model/finding.ts';
 import { keptAlarmFindings } from '../../model/kept-alarms.ts';
 import { kubernetesFindings } from '../../model/kubernetes.ts';
 import { type ManualStep, retireSteps } from '../../model/old-members.ts';
-import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { type SnapshotFileReport, stateBytes } from '../../model/snapshot-file.ts';
 import { STORES } from '../../products/index.ts';
 import { type FileOps, REAL_FILES } from '../../system/file-ops.ts';
 import { DataLock } from '../../system/data-lock.ts';
@@ -24,6 +24,7 @@ import {
 } from '../../system/settle.ts';
 import { type StateAsOf, stateOfSnapshot } from '../../model/state-as-of.ts';
 import { listTree } from '../../system/tree.ts';
+import { Room } from '../../system/room.ts';
 import { followLink } from '../install/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../replay/plan.ts';
 import { ageFindings, requireRecordedAge } from '../snapshot/age.ts';
@@ -229,6 +230,13 @@ export async function restoreSnapshot(
   return { ...report, snapshot, asOf: replay.asOf, replay: { ...replay.report, state } };
 }
 
+/** A member for another machine is built in scratch space. */
+function roomAt(target: string, into: string): Room {
+  const hint =
+    target === into ? 'Free some space there, or restore into another directory' : 'Set TMPDIR to a larger disk';
+  return new Room(target, 'the restored member', hint);
+}
+
 async function restoreFrom(
   { file, snapshot, log }: Replayed,
   request: RestoreRequest,
@@ -248,6 +256,8 @@ async function restoreFrom(
     regrowth: recipe.regrowth ?? { others: [], endpoint: null },
     ...recipe.facts,
   };
+  // A simulated disk fails its writes by itself.
+  if (ops === REAL_FILES) roomAt(target, request.into).require(stateBytes(snapshot));
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
   await buildAtomically(

@@ -13,6 +13,7 @@ import { showDuration, showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { hashFile } from '../../system/tree.ts';
+import { Room } from '../../system/room.ts';
 import { verifySnapshotPath } from './index.ts';
 
 interface SavedFile {
@@ -43,7 +44,9 @@ export async function saveStream(
       throw cannotWrite(file, cause);
     });
     try {
+      const room = new Room(directory, 'the snapshot', 'Free some space there, or choose another disk');
       for await (const chunk of chunks) {
+        room.take(chunk.length);
         await handle.writeFile(chunk);
         digest.update(chunk);
         bytes += chunk.length;

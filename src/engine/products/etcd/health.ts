@@ -12,6 +12,7 @@ export const health: HealthRules = {
   compactionAdvice:
     'Set auto-compaction-retention on every member, for example to 1h, or shorten it. Then restart the members one at a time. ' +
     'In Kubernetes, kube-apiserver compacts instead, unless its --etcd-compaction-interval is 0',
+  defragmentCopy: /^db\.tmp/,
   movesAllVoters: false,
   certificateNamesHost: true,
   addsMemberWhileOneIsDown: false,

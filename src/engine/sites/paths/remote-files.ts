@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { Transform } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { InspectorError, PermissionError, UnreadableError, UsageError } from '../../errors.ts';
+import { InspectorError, RefusedError, PermissionError, UnreadableError, UsageError } from '../../errors.ts';
 import { type Host, HostError, type HostResult } from '../host.ts';
 import { sudoPasswords } from '../sudo-password.ts';
 import { openHost, transportOf } from '../transports.ts';
@@ -13,6 +13,8 @@ import { cannotWrite } from '../../system/new-file.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../../system/not-data.ts';
 import { noteLockedCopy } from '../../system/proc.ts';
 import { shellScript } from '../../system/shell-script.ts';
+import { Room } from '../../system/room.ts';
+import { showSize } from '../../model/measure-words.ts';
 import { unpackArchive } from './archive.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
 import { type HostPath, MissingOnHostError, parseHostPath } from './host-path.ts';
@@ -49,6 +51,9 @@ const COLLECT = 'command -v raft-inspector >/dev/null && exec raft-inspector rec
 
 /** The exit code of `write-new-file.sh` if the name is taken. */
 const EXISTS = 17;
+/** The same if the file does not fit, with this much to spare for a server on that disk. */
+const NO_ROOM = 28;
+const SPARE_ON_HOST = 4 * 1024 * 1024;
 
 const hosts = new Map<string, Host>();
 
@@ -162,10 +167,17 @@ async function download(
     stop.abort(new HostError(host.name, 'timeout', message, 'Check its disks and the network'));
   }, IDLE_MS);
   let bytes = 0;
+  const room = new Room(path.dirname(file), `the copy of ${shown(place)}`, 'Set TMPDIR to a larger disk');
   const output = new Transform({
     transform(chunk: Buffer, _encoding, done): void {
       idle.refresh();
       bytes += chunk.length;
+      try {
+        room.take(chunk.length);
+      } catch (refusal) {
+        stop.abort(refusal);
+        return done(refusal as Error);
+      }
       if (bytes <= maxBytes) return done(null, chunk);
       const hint = 'Pack the directory on that host, and copy the archive here';
       done(new UnreadableError(shown(place), `sends more than ${maxBytes} bytes`, hint));
@@ -240,12 +252,29 @@ export async function writeOnHost(place: HostPath, content: { file: string } | {
   const read = (): AsyncIterable<Buffer> | Buffer[] =>
     content === null ? [] : 'text' in content ? [Buffer.from(content.text)] : fs.createReadStream(content.file);
   const digest = crypto.createHash('sha256');
-  for await (const chunk of read()) digest.update(chunk);
+  let bytes = 0;
+  for await (const chunk of read()) {
+    digest.update(chunk);
+    bytes += chunk.length;
+  }
   const file = pathForScript(place);
-  const args = [file, path.posix.dirname(file), content === null ? '' : digest.digest('hex')];
+  const args = [
+    file,
+    path.posix.dirname(file),
+    content === null ? '' : digest.digest('hex'),
+    String(bytes + SPARE_ON_HOST),
+  ];
   const end = await asUserThenRoot(place, 'write', (asLoginUser) =>
     hostOf(place).run(shellScript('sites/paths/shell/write-new-file.sh'), args, { asLoginUser, input: read() }),
   );
+  if (end.code === NO_ROOM) {
+    const sizes = `${showSize(Number(end.stdout))} free in ${path.posix.dirname(file)}, and the file needs ${showSize(bytes + SPARE_ON_HOST)}`;
+    throw new RefusedError(
+      'no-space',
+      `${hostOf(place).name} has ${sizes}`,
+      'Free some space there, or choose another disk',
+    );
+  }
   if (end.code !== 0)
     throw cannotWrite(shown(place), end.code === EXISTS ? { code: 'EEXIST' } : new Error(complaint(end)));
 }

@@ -3,18 +3,21 @@ import path from 'node:path';
 import type { EntryRange, ReplicatedEntry } from '../../model/reading.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { FileSource } from '../../system/file-source.ts';
+import { OTHER_SCRATCH, Room } from '../../system/room.ts';
 import type { LogSource, TimeMark } from '../../operations/replay/stream.ts';
 import { decodeEntries, type Segment } from './segment.ts';
 
 /** A local copy of the segments of a repository. Memory holds three numbers for each, and none of their entries. */
 export class LogFile {
   private readonly file: string;
+  private readonly room: Room;
   private readonly tips: LogIndex[] = [];
   private readonly timesMs: number[] = [];
   private readonly endOffsets: number[] = [];
 
   constructor(directory: string) {
     this.file = path.join(directory, 'log');
+    this.room = new Room(directory, 'the log', OTHER_SCRATCH);
     fs.writeFileSync(this.file, '', { mode: 0o600 });
   }
 
@@ -25,6 +28,7 @@ export class LogFile {
 
   /** Takes the segments in index order. */
   append({ tip, atMs }: Segment, content: Buffer): void {
+    this.room.take(content.length);
     fs.appendFileSync(this.file, content);
     this.tips.push(tip.index);
     this.timesMs.push(atMs);

@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { UsageError } from '../../errors.ts';
+import { RefusedError, UsageError } from '../../errors.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import { orElse } from '../../system/or-else.ts';
@@ -31,7 +31,8 @@ export function withBackupScratch<T>(
     fs.writeFileSync(path.join(directory, MARK), JSON.stringify(markThisProcess()));
     return work(directory);
   }).catch((cause: unknown) => {
-    if (!['ENOSPC', 'EDQUOT'].includes((cause as NodeJS.ErrnoException).code ?? '')) throw cause;
+    const isShort = purpose === 'snapshot' && cause instanceof RefusedError && cause.rule === 'no-space';
+    if (!isShort && !['ENOSPC', 'EDQUOT'].includes((cause as NodeJS.ErrnoException).code ?? '')) throw cause;
     const hint = 'Make room there, or name another directory with --scratch';
     throw new UsageError(`${parent} has no room for the ${purpose}`, hint, { cause });
   });

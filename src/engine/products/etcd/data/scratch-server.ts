@@ -13,6 +13,7 @@ import type { LogPosition } from '../../../model/raft.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { makeLoopbackPair } from '../../../system/x509.ts';
+import { OTHER_SCRATCH, Room } from '../../../system/room.ts';
 import { readEtcdDb } from '../disk/db/index.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
@@ -43,6 +44,8 @@ const END_MARK: MemberToWrite = { id: '3', name: 'end', peerUrls: ['http://127.0
 const ROUND_BYTES = 512 << 20;
 /** On a host, that memory is taken from a server that may still serve. */
 const REMOTE_ROUND_BYTES = 64 << 20;
+/** etcd reserves the next segment of its log when it starts. */
+const SEGMENT_BYTES = 64_000_000;
 const ENTRY_OVERHEAD_BYTES = 128;
 const SLOWEST_ENTRY_MS = 5;
 const SETTINGS_FILE = 'settings.json';
@@ -60,6 +63,8 @@ export async function applyInScratch(
   isApplied: (entry: ReplicatedEntry) => boolean,
 ): Promise<string> {
   const image = path.join(scratch, 'replayed.db');
+  const room = new Room(scratch, 'the replay', OTHER_SCRATCH);
+  room.require((base?.report.bytes ?? 0) + ('host' in server ? 0 : SEGMENT_BYTES));
   if (base !== null) await copyImage(base.file, image);
   else
     writeFreshBolt(
@@ -79,6 +84,7 @@ export async function applyInScratch(
       if (index <= last.index) continue;
       last = { index, term };
       bytes += data.length + ENTRY_OVERHEAD_BYTES;
+      room.take(data.length + ENTRY_OVERHEAD_BYTES);
       yield encodeNormalEntry(last, isApplied(next.value) ? data : NOTHING);
     }
     const context = memberJson(END_MARK);
@@ -98,6 +104,8 @@ export async function applyInScratch(
         entries: nextRound(),
         end: () => ({ ...last, index: last.index + (isRemote ? 2 : 1) }),
       });
+      // The entries are in the log now, and go into the database too.
+      room.require(fs.statSync(path.join(dataDir, 'member/wal', segmentName(0, from.index))).blocks * 512);
       const isDone = (): boolean => readDb(db).members.some(({ id }) => id === END_MARK.id);
       const timeoutMs = startTimeoutMs(dataDir) + SLOWEST_ENTRY_MS * (last.index - from.index);
       const words = await run({ dataDir, db, timeoutMs, isDone });

@@ -1,6 +1,6 @@
 import { oddMember } from '../../../live/cluster-checks.ts';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
-import type { CallOptions, LiveCluster } from '../../../live/cluster.ts';
+import type { CallOptions, LiveCluster, MemberSpace } from '../../../live/cluster.ts';
 import { markSilent } from '../../../live/confirm-voters.ts';
 import type { PemTexts } from '../../../live/connection.ts';
 import { type MemberList, nameOf, memberOf } from '../../../live/member-list.ts';
@@ -55,6 +55,8 @@ export interface Examination {
   readonly failing?: readonly string[];
   readonly checks: readonly DoctorCheck[];
   readonly cures: readonly Cure[];
+  /** The sizes of the databases, if they are known. */
+  readonly space?: readonly MemberSpace[] | null;
   /** The member whose state differs from that of the majority. */
   readonly odd?: string | undefined;
   /** Present if there is no leader, or the endpoints disagree. */
@@ -192,6 +194,7 @@ async function takeSecondSample(
     list: last,
     checks: listChecks(facts, stored, alarmAdvice(storage, health.disarmCommand ?? '')),
     cures,
+    space: storage.space,
     odd,
     failing: replies.flatMap(({ list, endpoint }) => (list === null ? endpoint : [])),
   };

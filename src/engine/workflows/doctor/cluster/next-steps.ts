@@ -63,9 +63,18 @@ function recoverCommand(addresses: readonly string[], { connection, hasHosts }: 
   const { lab, endpoint: _endpoint, ...flags } = connection;
   if (lab !== undefined) return [];
   if (hasHosts) return [command('recover run', [], flags)];
+  const hosts = toHosts(addresses);
+  return hosts.length === 0 ? [] : [command('recover run', [], { ...flags, host: hosts.join(',') })];
+}
+
+/** The machines of the members. There are none for a cluster on one machine. */
+export function hostsOf({ members }: MemberList): string[] {
+  return toHosts(presentAddresses(members));
+}
+
+function toHosts(addresses: readonly string[]): string[] {
   const hosts = [...new Set(addresses.map(parseHost))].toSorted();
-  if (hosts.length === 0 || hosts.some((host) => host === '' || isLoopback(host))) return [];
-  return [command('recover run', [], { ...flags, host: hosts.join(',') })];
+  return hosts.some((host) => host === '' || isLoopback(host)) ? [] : hosts;
 }
 
 function isFresh({ hasStarted }: LiveMember): boolean {

@@ -7,6 +7,7 @@ import type { Cause } from '../../../model/troubles.ts';
 import type { Examination } from '../cluster/examine.ts';
 import type { EndpointRow } from '../../../cluster/endpoints.ts';
 import { CAUSE_OF_STATE } from '../host/server-checks.ts';
+import { ROOM_CHECK } from '../cluster/room.ts';
 import type { Fault } from './facts.ts';
 
 /** A check comes before those that fail as its consequence. */
@@ -23,6 +24,7 @@ const CAUSE_OF_CHECK: Readonly<Record<string, Cause>> = {
   members: causes.MEMBER_DOWN,
   alarms: causes.QUOTA_FULL,
   database: causes.QUOTA_FULL,
+  [ROOM_CHECK]: causes.DISK_FULL,
   commit: causes.NO_ANSWER,
   version: causes.MIXED_VERSIONS,
 };

@@ -1,5 +1,6 @@
 import { unknown } from '../../../cluster/fact.ts';
 import type { ListedMember } from '../../../cluster/identify.ts';
+import type { RefusedError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { NO_ANSWER, OTHER_HISTORY } from '../../../model/causes.ts';
@@ -17,6 +18,7 @@ import { parseHost } from '../../../system/route.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
 import { isLoopback } from '../cluster/host-commands.ts';
 import { labNeeds, nextOnHosts, nextWithoutList } from '../cluster/next-steps.ts';
+import { judgeRoom, withRoom } from '../cluster/room.ts';
 import { checkWorkload } from '../cluster/workload-checks.ts';
 import type { RemoteHostReport } from '../host/examine-host.ts';
 import { faultInChecks, faultInError } from './cluster-fault.ts';
@@ -24,6 +26,7 @@ import { diagnose, type DiagnosisFacts, type Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import type { HostExamination } from './gather.ts';
 import { planRescue } from './lost-files.ts';
+import { measureRooms } from './measure-room.ts';
 import { checkOldVoters, withOldVoters } from './old-voters.ts';
 import { allowForStarts } from './recent-starts.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
@@ -34,6 +37,8 @@ export interface Investigation extends Verdict {
   readonly hosts: readonly RemoteHostReport[];
   /** The checks of the cluster, corrected by what the hosts show. */
   readonly checks: readonly DoctorCheck[];
+  /** Set if the steps of the examination may not be taken. */
+  readonly refusal: RefusedError | null;
 }
 
 export interface Subject {
@@ -42,24 +47,27 @@ export interface Subject {
   readonly kind: ClusterKind;
   readonly connection: ConnectionFlags;
   /** The command that takes the steps of the examination. */
-  readonly execute: Command | null;
+  readonly execute: ToolCommand<'doctor'> | null;
+  readonly overrides: readonly string[];
 }
 
 /** Adds what the hosts show to what the servers have answered, and makes one diagnosis from both. */
-export async function investigate(found: Examination | NoListError, subject: Subject): Promise<Investigation> {
+export async function investigate(seen: Examination | NoListError, subject: Subject): Promise<Investigation> {
   const { hosts, connection } = subject;
-  const list = found instanceof NoListError || found.list.members.length === 0 ? null : found.list;
+  const list = seen instanceof NoListError || seen.list.members.length === 0 ? null : seen.list;
   const {
     hostFindings = [],
     reports = [],
     situation = unknown('no host was named'),
     workload,
     oldVoters = null,
-  } = (await hosts?.finish(list, findFailing(found))) ?? {};
+  } = (await hosts?.finish(list, findFailing(seen))) ?? {};
+  const { found, refusal } = await considerRoom(seen, hostFindings, subject);
+  const execute = refusal?.rule === 'no-space' ? null : subject.execute;
   const voters = listVoters(list, hostFindings);
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
   const recover = recoverAll(list, hostFindings, subject);
-  const cluster = judgeCluster(found, list, hostFindings, recover, subject);
+  const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute });
   const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
   const verdict = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
@@ -79,6 +87,7 @@ export async function investigate(found: Examination | NoListError, subject: Sub
   };
   return {
     ...verdict,
+    refusal,
     hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),
     checks:
       found instanceof NoListError
@@ -88,6 +97,18 @@ export async function investigate(found: Examination | NoListError, subject: Sub
             diagnosed,
           ),
   };
+}
+
+async function considerRoom(
+  found: Examination | NoListError,
+  hostFindings: readonly HostFindings[],
+  { hosts, overrides, execute }: Subject,
+): Promise<Pick<Investigation, 'refusal'> & { found: Examination | NoListError }> {
+  if (found instanceof NoListError) return { found, refusal: null };
+  const rooms = await measureRooms(found.cures, hostFindings, hosts?.servers ?? []);
+  const room = judgeRoom({ cures: found.cures, space: found.space ?? [], rooms, overrides, execute });
+  if (room === null) return { found, refusal: null };
+  return { found: { ...found, checks: withRoom(found.checks, room) }, refusal: room.refusal };
 }
 
 /** What the answers of the servers alone show, and the commands for that. */

@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { saveStream } from '../../src/engine/operations/snapshot/save.ts';
+import { writeOnHost } from '../../src/engine/sites/paths/remote-files.ts';
+import { ensureBuilt, ROOT, runJson } from '../helpers/cli.ts';
+import { unpackCase } from '../helpers/corpus.ts';
+import { etcdMissing } from '../helpers/etcd-server.ts';
+import { describeWithOwnMounts, Mounts } from '../helpers/mounts.ts';
+import { skipWithout } from '../helpers/skip-without.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
+
+/** A stand-in for ssh, which runs its last argument on this machine. */
+const SSH = '#!/bin/sh\nfor last; do :; done\nexec sh -c "$last"\n';
+const BOTH_FIGURES = /^no-space: .*\d.* free in .*, and .* needs .*\d/;
+
+describeWithOwnMounts('a copy that does not fit', import.meta.filename, () => {
+  const mounts = new Mounts();
+  let [cwd, small] = ['', ''];
+  before(ensureBuilt);
+  beforeEach(() => {
+    cwd = temporaryDirectory('raft-inspector-no-room-');
+    small = path.join(cwd, 'small');
+    process.env['RAFT_INSPECTOR_SSH'] = path.join(cwd, 'ssh');
+    fs.writeFileSync(path.join(cwd, 'ssh'), SSH, { mode: 0o755 });
+    fs.writeFileSync(path.join(cwd, 'large'), crypto.randomBytes(3e6));
+  });
+  afterEach(() => {
+    const left = fs.existsSync(small) ? fs.readdirSync(small) : [];
+    delete process.env['RAFT_INSPECTOR_SSH'];
+    mounts.unmountAll();
+    fs.rmSync(cwd, { recursive: true });
+    assert.deepEqual(
+      left.filter((name) => name !== 'lost+found'),
+      [],
+    );
+  });
+
+  function assertRefused(words: readonly string[], what: RegExp, env = {}): void {
+    const { code, envelope } = runJson(words, { cwd, env });
+    assert.equal(code, 4, JSON.stringify(envelope));
+    assert.match(envelope.error?.message ?? '', BOTH_FIGURES);
+    assert.match(envelope.error?.message ?? '', what);
+  }
+
+  it('is refused by the preview of a restore', () => {
+    mounts.disk(small, '8k');
+    const snapshot = path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db');
+    assertRefused(['snapshot', 'restore', snapshot, '--into', 'small/new'], /the restored member/);
+  });
+
+  it('is not downloaded from a repository', () => {
+    mounts.disk(small, '8k');
+    execFileSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-1-etcd.tar.gz')], { cwd });
+    assertRefused(['inspect', 'keys', '--repo', 'pruned', '--scratch', 'small'], /the snapshot/);
+  });
+
+  it('is not replayed', function () {
+    skipWithout(this, etcdMissing());
+    mounts.disk(small, '20m');
+    execFileSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-1-etcd.tar.gz')], { cwd });
+    assertRefused(
+      ['snapshot', 'restore', '--repo', 'lagging', '--into', 'new', '--scratch', 'small', '--execute'],
+      /the replay/,
+    );
+  });
+
+  it('is not fetched from a host to its end', () => {
+    mounts.disk(small, '2m');
+    assertRefused(['snapshot', 'verify', `host:${cwd}/large`], /the copy of host:/, { TMPDIR: small });
+  });
+
+  it('is not sent to a host', async () => {
+    mounts.disk(small, '2m');
+    const sent = writeOnHost({ host: 'host', path: `${small}/new` }, { file: path.join(cwd, 'large') });
+    await assert.rejects(sent, { message: BOTH_FIGURES });
+  });
+
+  it('ends the download of a snapshot before the disk is full', async () => {
+    mounts.disk(small, '2m');
+    const saved = saveStream(path.join(small, 'new'), fs.createReadStream(path.join(cwd, 'large')), async () => {});
+    await assert.rejects(saved, { message: BOTH_FIGURES });
+  });
+});
