@@ -108,6 +108,17 @@ describe('library: a session belongs to the caller that opened it', () => {
     assert.equal((await callIn(config, 'proxy', [index - 1, 1], { token: await sign('write') })).index, index);
   });
 
+  it("does not read a service's commands as those of the built-in machine whose name it has", async () => {
+    const { keySet, sign } = await tokenIssuer();
+    fs.writeFileSync(members.path('keys.json'), keySet);
+    const config = await members.founder({ auth: { keys: members.path('keys.json'), issuer: ISSUER } });
+    await members.start(config, { machine: { ...counter(), name: 'kv' } });
+    const propose = async (role: string) =>
+      (await members.client('proxy', [config], { token: await sign(role) })).propose(append, CALL);
+    await propose('write');
+    await assert.rejects(propose('write:a'), { outcome: 'failed', rule: 'not-authorized' });
+  });
+
   it('ends the sessions without an owner when the feature level is raised, and their clients go on', async () => {
     const config = await members.founder();
     const store = await openEnvironment(path.join(config.dataDir, 'raft'));

@@ -10,9 +10,15 @@ import type { Log } from './line-log.ts';
 
 /**
  * A URL that does not answer never keeps a member from starting: the others may need its vote.
+ * @param isOwnMachine A service's own commands mean what it takes them for, even if its machine has a built-in name.
  * @throws {ConfigError} When the file of keys cannot be used.
  */
-export async function openTokens(config: NodeConfig, auth: NonNullable<NodeConfig['auth']>, log: Log): Promise<Tokens> {
+export async function openTokens(
+  config: NodeConfig,
+  auth: NonNullable<NodeConfig['auth']>,
+  log: Log,
+  isOwnMachine: boolean,
+): Promise<Tokens> {
   const { keys: source, issuer, audience = config.clusterId, rolesClaim } = auth;
   const keys = new KeySet(
     () => (isUrl(source) ? fetchKeySet(source) : readTextFile(source, MAX_KEY_SET_BYTES)),
@@ -24,6 +30,6 @@ export async function openTokens(config: NodeConfig, auth: NonNullable<NodeConfi
       const hint = 'Name a JSON Web Key Set with the public keys of the issuer: {"keys": [...]}';
       throw new ConfigError(config.file, 'auth.keys', `${source} cannot be used: ${cause.message}`, hint, { cause });
     });
-  const machine = MACHINE_NAMES.find((name) => name === config.machine) ?? null;
+  const machine = MACHINE_NAMES.find((name) => name === config.machine && !isOwnMachine) ?? null;
   return new JwtTokens(keys.find, { issuer, audience, rolesClaim }, requestKeys(machine));
 }

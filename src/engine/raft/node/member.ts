@@ -142,7 +142,9 @@ async function openNode(config: NodeConfig, around: MemberSurroundings, closers:
   closers.push(() => state.close());
   const certificate = config.tls && new OwnCertificate(config, config.tls, log);
   const tls = certificate?.material ?? null;
-  const tokens = config.auth && (await (await import('./member-tokens.ts')).openTokens(config, config.auth, log));
+  const tokens =
+    config.auth &&
+    (await (await import('./member-tokens.ts')).openTokens(config, config.auth, log, around.machine !== undefined));
   const facts = { version: around.version, dataDir, certificateEndsMs: () => certificate?.endsMs ?? null };
   const { metrics, traces, observer } = await openTelemetry(config, facts, log, closers);
   const refused = (rule: string, from: string): void => observer.refused(rule, from);
