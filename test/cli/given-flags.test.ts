@@ -51,10 +51,11 @@ describe('a suggested command', () => {
     it(`keeps --${way[0]} and all that goes with it, from every command to every other`, () => {
       const reaching = COMMANDS.filter(({ flags }) => (way[0] ?? '') in flags);
       assert.ok(reaching.length > 20);
-      for (const from of reaching) {
+      const others = reaching.filter(({ name }) => name !== 'drill run');
+      for (const from of others) {
         const typed = [...way, ...COMMON].filter((name) => name in from.flags);
         give(from.name, named(...typed));
-        for (const to of reaching.filter(({ name }) => name !== 'drill run')) {
+        for (const to of others) {
           const isKept = (name: string): boolean => name in to.flags && (name !== 'identity' || typed.includes('repo'));
           const printed = next({ id: to.name, args: [], flags: {} } as ToolCommand);
           const expected = typed.filter(isKept).map((name) => `--${name} my-${name}`);
@@ -100,6 +101,13 @@ describe('a suggested command', () => {
     assert.equal(commandText('recover run'), 'raft-inspector recover run');
     suggestGivenFlags(null);
     assert.deepEqual(printed, unchanged.map(next));
+  });
+
+  it('keeps the credentials for a cluster that a plan names, and not the spare hosts of a drill', () => {
+    give('recover rehearse', { 'token-file': 't' });
+    assert.equal(next(command('recover apply', ['plan'])), 'recover apply plan --token-file t');
+    give('drill run', { host: 'spare', repo: 'r' }, ['restore']);
+    assert.equal(next(command('doctor')), 'doctor --repo r');
   });
 
   it('repeats neither a command that may hold keys nor a pipe that is gone', () => {

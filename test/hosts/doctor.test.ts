@@ -1,5 +1,6 @@
 // A sample of test/hosts/campaigns/troubles-*.test.ts, and the other forms of `doctor` on the same faults.
 import assert from 'node:assert/strict';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { installTool } from './bed/system.ts';
 import { BREAKAGES } from './troubles/breakages.ts';
 import { breakAndRepair, useHealingBed } from './troubles/follow-doctor.ts';
@@ -25,6 +26,16 @@ describe('doctor on etcd hosts', function () {
       assert.match(host.stdout, /FAIL +initial-cluster[^]*warn +start/, host.stdout + host.stderr);
       assert.match(host.stderr, /^Next: raft-inspector recover run .*\nexit 3/m);
     }));
+
+  it('prints a recovery that has the repository, and asks for its key', async () => {
+    const hosts = bed().hostFlags();
+    const recipient = await identityToRecipient(await generateIdentity());
+    const saved = await bed().cli(['snapshot', 'save', ...hosts, '--repo', 'backups', '--recipient', recipient]);
+    assert.equal(saved.code, 0, saved.stderr);
+    await Promise.all([1, 2].map((n) => bed().wipe(n)));
+    const { stderr } = await bed().cli(['doctor', ...hosts, '--repo', 'backups']);
+    assert.match(stderr, /^Next: raft-inspector recover run --host \S+ .*--repo backups --identity <file>$/m);
+  });
 });
 
 describe('doctor on Vault hosts', function () {

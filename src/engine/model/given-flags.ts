@@ -22,10 +22,10 @@ export type Place = 'text' | 'next';
 
 const HOSTS = ['host', 'container', 'statefulset'];
 const CLUSTER = [...HOSTS, 'endpoint', 'lab', 'profile'];
-const CREDENTIALS = ['profile', 'cluster-kind', 'region', 'cacert', 'cert', 'key', 'tls-server-name', 'token-file'];
+const CREDENTIALS = ['cacert', 'cert', 'key', 'tls-server-name', 'token-file'];
 /** Each of these says what to read or write, in place of a repository. */
 const OTHER_SOURCES = ['snapshot', 'source', 'replay', 'log', 'o', 'output', 'case'];
-const POINT = ['before', 'until'];
+const POINT = ['before', 'until', 'timeline'];
 const OF_THIS_MACHINE = [
   'encryption-key-file',
   'encryption-key-command',
@@ -42,62 +42,97 @@ const PIPE = /^\/(?:dev|proc\/self)\/fd\/\d+$/;
 
 /** These run their checks on a copy. Those of other commands get a running cluster. */
 const CHECKS_COPY = /^(?:snapshot (?:follow|rehearse)|drill run)$/;
+/** These connect to a server even if no flag names one. */
+const REACHES_SERVER = /^(?:upgrade |recover (?:apply|bootstrap|verify|rehearse)|snapshot rehearse)/;
 /** These read the cluster from the plan that is their argument, or from their case. */
 const WITH_STORED_CLUSTER = /^(?:upgrade|runbook|recover (?!run|verify))/;
 
 /** Returns the flags of the command, followed by those that it keeps of the given ones. */
 export function keepGiven(suggested: Suggested, given: Given, place: Place): Flags {
-  const { id } = suggested;
-  const flags: Record<string, unknown> = { ...suggested.flags };
+  const draft = new Draft(suggested, given);
+  const { id, flags } = draft;
   // A StatefulSet is all of the cluster, whereas the hosts that were named may be only a part.
   if (
+    id === 'recover run' &&
     isPlaceholder(flags['host']) &&
     isSet(given.flags['statefulset']) &&
-    id === 'recover run' &&
-    !isSet(flags['replace'])
+    !draft.has('replace')
   )
     Object.assign(flags, { host: undefined, statefulset: given.flags['statefulset'] });
-  const has = (...names: readonly string[]): boolean => names.some((name) => isSet(flags[name]));
-  const keep = (...names: readonly string[]): void => {
-    for (const name of names)
-      if (!(name in flags) && isSet(given.flags[name]) && given.takes(id, name)) flags[name] = given.flags[name];
-  };
-  const hasArgs = suggested.args.some(isSet);
-  const isComplete = place === 'next' || has(...CLUSTER, 'repo');
+  const isComplete = place === 'next' || draft.has(...CLUSTER, 'repo');
   // A drill breaks or overwrites what it is pointed at, so it gets nothing that was meant for another command.
-  if (!isComplete || has('help', 'log') || (id === 'drill run' && given.id !== id)) return withoutSecrets(flags, given);
-
-  const isStored = WITH_STORED_CLUSTER.test(id) && (hasArgs || has('case', 'data'));
-  if (
-    place === 'next' &&
-    !has(...CLUSTER, 'from', 'engine') &&
-    !isStored &&
-    id !== 'drill run' &&
-    !(id === 'doctor host' && hasArgs)
-  ) {
-    keep(...HOSTS, 'lab', 'profile');
-    if (id !== 'recover run' || !has(...HOSTS)) keep('endpoint');
-    if (!namesHosts(given.flags) && given.takes(given.id, 'endpoint') && given.takes(id, 'endpoint')) keep('from');
-  }
-  if (has(...CLUSTER) && !has('lab') && !isSet(given.flags['lab'])) {
-    if (given.takes(given.id, 'cert')) keep(...CREDENTIALS);
-    keep(...listHostOptions(flags, given.flags), 'ca-key');
-    if (place === 'next' && has(...HOSTS, 'profile')) keep('unseal-command', 'ask-sudo-password');
-  } else if (/^(?:snapshot|recover) rehearse$/.test(id) && place === 'next') keep('token-file', 'unseal-command');
-
-  if (!hasArgs && !has(...OTHER_SOURCES)) keep('repo');
-  if (has('repo') && flags['repo'] === given.flags['repo']) {
-    keep('identity', 'recipient');
-    // A point that was chosen for a look at old data must not turn a recovery into a rewind.
-    if ((id !== 'recover run' || given.id === id) && !has(...POINT, 'timeline')) keep(...POINT, 'timeline');
-  }
-  if (id === 'recover run' && given.id === id && !has('repo', 'case')) keep('snapshot');
-  if (CHECKS_COPY.test(id) && CHECKS_COPY.test(given.id) && id !== 'drill run') keep('check');
+  if (!isComplete || draft.has('help', 'log') || (id === 'drill run' && given.id !== id))
+    return withoutSecrets(flags, given);
+  if (place === 'next') keepCluster(draft);
+  keepAccess(draft, place);
+  keepBackup(draft);
   if (place === 'next') {
-    keep(...OF_THIS_MACHINE);
-    if (hasArgs && suggested.args.every((arg) => given.args.includes(arg))) keep('wal-dir');
+    draft.keep(...OF_THIS_MACHINE);
+    if (draft.hasArgs && suggested.args.every((arg) => given.args.includes(arg))) draft.keep('wal-dir');
   }
   return withoutSecrets(flags, given);
+}
+
+class Draft {
+  readonly id: string;
+  readonly hasArgs: boolean;
+  readonly flags: Record<string, unknown>;
+
+  constructor(
+    { id, args, flags }: Suggested,
+    readonly given: Given,
+  ) {
+    this.id = id;
+    this.hasArgs = args.some(isSet);
+    this.flags = { ...flags };
+  }
+
+  has(...names: readonly string[]): boolean {
+    return names.some((name) => isSet(this.flags[name]));
+  }
+
+  keep(...names: readonly string[]): void {
+    const { id, flags, given } = this;
+    for (const name of names)
+      if (!(name in flags) && isSet(given.flags[name]) && given.takes(id, name)) flags[name] = given.flags[name];
+  }
+}
+
+/** Names the cluster, unless the command has its own. The hosts of a drill may be spares, which hold none. */
+function keepCluster(draft: Draft): void {
+  const { id, given } = draft;
+  const isStored = WITH_STORED_CLUSTER.test(id) && (draft.hasArgs || draft.has('case', 'data'));
+  const isLocal = id === 'doctor host' && draft.hasArgs;
+  if (draft.has(...CLUSTER, 'from') || isStored || isLocal || given.id === 'drill run') return;
+  draft.keep(...HOSTS, 'lab', 'profile');
+  if (id !== 'recover run' || !draft.has(...HOSTS)) draft.keep('endpoint');
+  if (!namesHosts(given.flags) && given.takes(given.id, 'lab') && given.takes(id, 'lab')) draft.keep('from');
+}
+
+function keepAccess(draft: Draft, place: Place): void {
+  const { id, flags, given } = draft;
+  if (draft.has('lab') || isSet(given.flags['lab'])) return;
+  // In a command without certificates, --key is the name of a key.
+  const credentials = given.takes(given.id, 'cert') ? CREDENTIALS : ['token-file'];
+  if (draft.has(...CLUSTER)) {
+    draft.keep('profile', 'cluster-kind', 'region', ...credentials, ...listHostOptions(flags, given.flags), 'ca-key');
+    if (place === 'next' && draft.has(...HOSTS, 'profile')) draft.keep('unseal-command', 'ask-sudo-password');
+  } else if (place === 'next' && REACHES_SERVER.test(id)) {
+    draft.keep(...credentials);
+    if (id.endsWith(' rehearse')) draft.keep('unseal-command');
+  }
+}
+
+function keepBackup(draft: Draft): void {
+  const { id, flags, given } = draft;
+  if (!draft.hasArgs && !draft.has(...OTHER_SOURCES)) draft.keep('repo');
+  if (draft.has('repo') && flags['repo'] === given.flags['repo']) {
+    draft.keep('identity', 'recipient');
+    // A point that was chosen for a look at old data must not turn a recovery into a rewind.
+    if ((id !== 'recover run' || given.id === id) && !draft.has(...POINT)) draft.keep(...POINT);
+  }
+  if (id === 'recover run' && given.id === id && !draft.has('repo', 'case')) draft.keep('snapshot');
+  if (id.startsWith('snapshot') && CHECKS_COPY.test(id) && CHECKS_COPY.test(given.id)) draft.keep('check');
 }
 
 /** The options that fit the way in which the command names its hosts. */
