@@ -79,7 +79,9 @@ export async function startEtcd(options: EtcdOptions): Promise<StartedEtcd> {
   };
   const { launch = ChildServer.launch } = options;
   const args = [...Object.entries(flags).flat(), ...(guard === null ? [] : DEMAND_CERTIFICATES), ...extra];
-  const child = await launch('etcd', binary, args, { env: isolatedEnvironment(), ports: [client, peer] });
+  // A server that never serves lets every connection wait.
+  const reached = options.isReady === undefined ? [client, peer] : [];
+  const child = await launch('etcd', binary, args, { env: isolatedEnvironment(), ports: reached });
   const statusClient = new EtcdClient({ tls, user });
   try {
     await child.ready(async () => {
