@@ -28,7 +28,7 @@ describe('the room for a defragmentation', () => {
     assert.match(verdict.refusal?.message ?? '', /^no-space: the disk of b has 100 MB free, .* up to 118 MB$/);
     assert.match(
       verdict.refusal?.hint ?? '',
-      /less than 83 MB without their history: raft-inspector doctor --execute --override no-space/,
+      /less than 83 MB without their history: raft-inspector doctor --execute .*--override no-space/,
     );
     const checks = withRoom([wrong('alarms', 'NOSPACE', 'Add --execute')], verdict);
     assert.doesNotMatch(JSON.stringify(checks), /--execute/);
