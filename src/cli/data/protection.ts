@@ -6,6 +6,7 @@ import type { MemberList } from '../../engine/live/member-list.ts';
 import { command, placeholder, suggestAlso } from '../../engine/model/command.ts';
 import { checkStatus, type DoctorCheck, overallState, wrong } from '../../engine/model/doctor-check.ts';
 import { readCatalog } from '../../engine/workflows/repository/catalog.ts';
+import type { Sighting } from '../../engine/workflows/repository/omission.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
 import { findKnownRecord } from '../../engine/workflows/repository/history/admission.ts';
 import { isStranger } from '../../engine/workflows/repository/history/placement.ts';
@@ -26,6 +27,7 @@ export interface ProtectionReport {
 interface ExaminedCluster {
   readonly kind: string;
   readonly list: MemberList;
+  readonly sighting?: Sighting | null;
 }
 
 /** @param cluster If it is given, the backups have to be its own. */
@@ -35,8 +37,12 @@ export async function examineRepository(
 ): Promise<Answer<ProtectionReport>> {
   const store = await openRepository(repo);
   const catalog = await readCatalog(store);
+<<<<<<< Updated upstream
   if (catalog.backups.some(({ record }) => record.recipients.length > 0)) suggestAlso('identity', placeholder('file'));
   const found = await readProtection(store, catalog, maxAgeMs);
+=======
+  const found = await readProtection(store, catalog, maxAgeMs, cluster?.sighting);
+>>>>>>> Stashed changes
   const judged = checkFindings(catalog);
   const missing = checkDirectory(repo);
   const own = [...missing, ...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];

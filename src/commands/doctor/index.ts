@@ -183,7 +183,13 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
       const answer = doctorAnswer(done, left.diagnosis === null ? [] : left.next, verbose);
       return { kind: cluster.kind, list: after.list, answer };
     };
-    return withCluster(flags, work, {
+    const withSighting = async (opened: OpenedCluster) => {
+      const examined = await work(opened);
+      if (flags.repo === undefined) return examined;
+      const { askAboutOmission } = await import('../../engine/workflows/repository/omission.ts');
+      return { ...examined, sighting: await askAboutOmission({ kind: examined.kind, reached: opened.reached }) };
+    };
+    return withCluster(flags, withSighting, {
       looks: flags.execute !== true,
       readsLogs: true,
       showsHosts: true,

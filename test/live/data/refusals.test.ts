@@ -110,6 +110,7 @@ describe('live: backups that would be wrong by default, and the commands that go
     repo = at('by-job');
     save(0);
     await v2('PUT', 'flannel');
+    assert.match(JSON.stringify(tool(['doctor', '--repo', repo, ...store.words], 3).findings), /keys of the v2 API/);
     const { next } = save(3);
     assert.equal(check('coverage', 3).ok, false);
     await v2('DELETE', 'flannel');
@@ -139,7 +140,7 @@ describe('live: backups that would be wrong by default, and the commands that go
     const shipper = follow('--rehearse-every', '7d', '--check', 'false', '--binary', ETCD);
     await until('the failure', async () => shipper.stdout.includes('the rehearsal has failed'), 90_000);
     await shipper.interrupt();
-    await follow().event('resumed');
+    await follow().event('snapshot', 'resumed');
     tool(['snapshot', 'rehearse', '--repo', repo, '--check', 'true', '--history', at('history')]);
     type(`${/raft-inspector .*/.exec(check('restore', 3).fix)![0]} --history ${at('history')}`);
     assert.equal(check('restore', 0).ok, true);

@@ -31,29 +31,55 @@ export function describeOmission({ what }: Omission): string {
   return `the cluster holds ${what}, which no backup contains and no restore brings back`;
 }
 
+/** What the servers say now. `isListed` is null if they do not say. */
+export interface Sighting {
+  readonly what: string;
+  readonly isListed: boolean | null;
+}
+
+/** Returns null if the backups of this product omit nothing. */
+export async function askAboutOmission({
+  kind,
+  reached,
+}: Pick<BackedUpCluster, 'kind' | 'reached'>): Promise<Sighting | null> {
+  const omitted = PRODUCTS.find(({ name }) => name === kind)?.data?.omitted;
+  if (omitted === undefined || reached === undefined) return null;
+  return { what: omitted.what, isListed: await omitted.isHeld(reached, STATUS_MS) };
+}
+
+/** Without an answer of the servers, what was known stays true. @param written What the log has shown. */
+export function updateOmission(
+  stored: Omission | null,
+  { what, isListed }: Sighting,
+  written: OmittedWrite | null = null,
+): Omission {
+  const isHidden = written === 'hidden' || stored?.isHidden === true;
+  const isHeld = isHidden || (isListed ?? (written !== null || stored?.what != null));
+  return { what: isHeld ? what : null, isHidden, isAccepted: stored?.isAccepted === true };
+}
+
 export interface OmissionLook {
-  /** What is omitted now, unless the operator has accepted it. */
+  /** Set if data is omitted, and the operator has not accepted that. */
   readonly refusal: RefusedError | null;
   /** Records a change. The repository has to be that of the cluster. */
   record(): Promise<void>;
 }
 
-/** Asks the servers. If they do not answer, what the repository says stays true. @param written What the log has shown. */
 export async function lookForOmission(
   store: ObjectStore,
-  { kind, reached }: Pick<BackedUpCluster, 'kind' | 'reached'>,
+  cluster: BackedUpCluster,
   overrides: readonly string[],
   written: OmittedWrite | null = null,
 ): Promise<OmissionLook> {
-  const omitted = PRODUCTS.find(({ name }) => name === kind)?.data?.omitted;
-  if (omitted === undefined || reached === undefined) return { refusal: null, async record() {} };
-  const [stored, isListed] = await Promise.all([readOmission(store), omitted.isHeld(reached, STATUS_MS)]);
-  const isHidden = written === 'hidden' || stored?.isHidden === true;
-  const isHeld = isHidden || (isListed ?? (written !== null || stored?.what != null));
-  const isAccepted = overrides.includes('partial-backup') || stored?.isAccepted === true;
-  const now: Omission = { what: isHeld ? omitted.what : null, isHidden, isAccepted };
+  const sighting = await askAboutOmission(cluster);
+  if (sighting === null) return { refusal: null, async record() {} };
+  const stored = await readOmission(store);
+  const now = updateOmission(stored, sighting, written);
+  now.isAccepted ||= overrides.includes('partial-backup');
+  const isHeld = now.what !== null;
   return {
-    refusal: isHeld && !isAccepted ? new RefusedError('partial-backup', describeOmission(now), ACCEPT_OMISSION) : null,
+    refusal:
+      isHeld && !now.isAccepted ? new RefusedError('partial-backup', describeOmission(now), ACCEPT_OMISSION) : null,
     async record() {
       if (stored === null ? isHeld : !isDeepStrictEqual(stored, now)) await writeReplaceable(store, OMISSION, now);
     },

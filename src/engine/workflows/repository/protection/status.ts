@@ -9,7 +9,7 @@ import { type Backup, type Catalog, isFuture, isUsable, type Point } from '../hi
 import { findWeakness } from '../history/weakness.ts';
 import { type ReadBackPromise, readHeldLease } from '../lease.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { type Omission, readOmission } from '../omission.ts';
+import { type Omission, readOmission, type Sighting, updateOmission } from '../omission.ts';
 import { NEWEST_FORMAT } from '../record.ts';
 import { chooseAgeLimit } from './age-limit.ts';
 import { checkProof, checkVerification, describeTime, READ_THE_LOG } from './attempt-checks.ts';
@@ -62,7 +62,13 @@ export interface ProtectionFacts {
   readonly hasSeal?: boolean;
 }
 
-export async function readProtection(store: ObjectStore, catalog: Catalog, maxAgeMs?: number): Promise<Protection> {
+/** @param sighting What the cluster says about omitted data, if it was asked. */
+export async function readProtection(
+  store: ObjectStore,
+  catalog: Catalog,
+  maxAgeMs?: number,
+  sighting?: Sighting | null,
+): Promise<Protection> {
   const product = PRODUCTS.find(({ name }) => name === catalog.backups[0]?.record.product);
   const [shipper, tasks, verifications, omission, rules] = await Promise.all([
     readHeldLease(store),
@@ -75,7 +81,7 @@ export async function readProtection(store: ObjectStore, catalog: Catalog, maxAg
     catalog,
     store,
     maxAgeMs,
-    omission,
+    omission: sighting == null ? omission : updateOmission(omission, sighting),
     shipper,
     tasks,
     proofs: await readProofs(store, catalog, tasks.rehearsal, catalog.nowMs),
