@@ -12,6 +12,12 @@ export const RUNNING = {
       cause: 'A rewind with `--before` or `--until` would stop a cluster that serves, and discard its later writes.',
       remedy: 'Put single keys back with `kv restore`. To rewind the whole cluster, name every host with `--replace`.',
     },
+    'other-cluster': {
+      cause:
+        'A rewind would replace a cluster that serves by a backup with which it shares neither a server nor an address.',
+      remedy: 'Check `--repo` and the hosts.',
+      overrideNote: 'if the cluster has moved to other machines since the backup',
+    },
     'start-cannot-help': {
       cause:
         'A server runs without finding the leader or catching up with it, and the last `recover run` has already waited for it in vain. Or it lacks no entry, and its leader has called it unhealthy for 30 seconds.',

@@ -41,6 +41,7 @@ export const OVERRIDES = {
     'nodes-unreachable',
     'block-impossible',
     'original-serves',
+    'other-cluster',
     'joins-other-cluster',
   ],
   'drill run': [
@@ -54,8 +55,8 @@ export const OVERRIDES = {
     'peers-unreachable',
     'no-lock',
   ],
-  'member add': ['block-impossible'],
-  'member replace': ['block-impossible'],
+  'member add': ['block-impossible', 'joins-other-cluster'],
+  'member replace': ['block-impossible', 'joins-other-cluster'],
   'recover undo': ['data-moved-on'],
   'snapshot rehearse': ['unverified-snapshot', 'transaction-in-doubt', 'not-isolated'],
   'snapshot restore': ['unverified-snapshot', 'forced-recovery', 'history-unproven', 'transaction-in-doubt'],

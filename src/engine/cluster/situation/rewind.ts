@@ -2,6 +2,7 @@
 import { RefusedError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
 import { quorumOf } from '../../model/raft.ts';
+import { hostOf } from '../../system/route.ts';
 import { type StatedLoss, worstLoss } from '../verdicts.ts';
 import { mayHaveFiles } from '../view.ts';
 import { type Draft, names } from './decision.ts';
@@ -33,7 +34,10 @@ export function rewind(
     ({ list }) =>
       `The backup shares no server with cluster ${list.clusterId}. Unless that was restored, or got all its members anew since, the repository is that of another cluster`,
   );
-  const refusal = refuseOtherVoters(notes, serving) ?? refuseServing(notes, serving, doubts);
+  const refusal =
+    refuseOtherVoters(notes, serving) ??
+    refuseServing(notes, serving, doubts) ??
+    refuseStranger(notes, backup, strangers);
   if (refusal !== null) return notes.conflict(refusal);
   notes.risks.push(...doubts.map((doubt) => `${doubt}.`));
 
@@ -77,6 +81,25 @@ function refuseServing(
     'cluster-serves',
     `the cluster serves on ${where}, and a rewind would stop it and discard every later write`,
     ways.join('. '),
+  );
+}
+
+/** A restore gives the members new ids at their old addresses. A pod or a container has a new address too. */
+function refuseStranger(notes: Deliberation, { snapshot }: BackupFacts, strangers: readonly ServingCluster[]) {
+  const { workload, areContained } = notes.facts;
+  const machines = Object.values(snapshot.peerAddresses ?? {})
+    .flat()
+    .map(hostOf);
+  if (machines.length === 0 || workload !== undefined || areContained === true || notes.isOverridden('other-cluster'))
+    return null;
+  const stranger = strangers.find(
+    ({ list }) => !list.members.some(({ addresses }) => addresses.some((each) => machines.includes(hostOf(each)))),
+  );
+  if (stranger === undefined) return null;
+  return new RefusedError(
+    'other-cluster',
+    `the backup is of a cluster on ${showList([...new Set(machines)])}, and shares no server with the one on ${showList(names(stranger.hosts))}`,
+    'Check --repo and the hosts. If that cluster has moved to these hosts, add --override other-cluster',
   );
 }
 
