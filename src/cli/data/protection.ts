@@ -37,12 +37,8 @@ export async function examineRepository(
 ): Promise<Answer<ProtectionReport>> {
   const store = await openRepository(repo);
   const catalog = await readCatalog(store);
-<<<<<<< Updated upstream
   if (catalog.backups.some(({ record }) => record.recipients.length > 0)) suggestAlso('identity', placeholder('file'));
-  const found = await readProtection(store, catalog, maxAgeMs);
-=======
   const found = await readProtection(store, catalog, maxAgeMs, cluster?.sighting);
->>>>>>> Stashed changes
   const judged = checkFindings(catalog);
   const missing = checkDirectory(repo);
   const own = [...missing, ...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];
