@@ -63,7 +63,7 @@ const WAYS: Record<string, (bed: Bed, clusterId: string) => Running> = {
     const script = path.join(import.meta.dirname, 'by-hand.sh');
     return bed.spawnOnLaptop(['sh', script, bed.name(SURVIVOR), bed.endpoint(SURVIVOR), ...members]);
   },
-  'recover run': (bed, clusterId) => recoverRun(bed, clusterId),
+  'recover run': (bed, clusterId) => recoverRun(bed, clusterId, '--data-on-hosts'),
   'with --no-data-on-hosts': (bed, clusterId) => recoverRun(bed, clusterId, '--no-data-on-hosts'),
   'with --skip-rehearsal': (bed, clusterId) => recoverRun(bed, clusterId, '--skip-rehearsal'),
 };
@@ -138,17 +138,20 @@ async function measureSurvey(bed: Bed): Promise<Figures> {
   return figures;
 }
 
-/** The resident memory of the laptop's processes in MB, apart for the etcd that a rehearsal starts. */
-function laptopMemory(bed: Bed): { tool: number; server: number; heap: number } {
+/** The resident memory of the laptop's processes in MB, apart for the etcd that a rehearsal starts, and their processor time. */
+function laptopMemory(bed: Bed): { tool: number; server: number; heap: number; cpuSeconds: number } {
   const proc = bed.path(LAPTOP, '/proc');
   const commandOf = (pid = ''): string => readOrEmpty(`${proc}/${pid}/cmdline`);
-  const sums = { tool: 0, server: 0, heap: 0 };
+  const sums = { tool: 0, server: 0, heap: 0, cpuSeconds: 0 };
   for (const pid of fs.readdirSync(proc).filter((name) => /^\d+$/.test(name))) {
     const [command, status] = [commandOf(pid), readOrEmpty(`${proc}/${pid}/status`)];
     if (/^Uid:\t0\t/m.test(status)) continue;
     // Between fork and exec, a child shows the memory of its parent once more.
     const parent = /PPid:\s*(\d+)/.exec(status)?.[1];
     if (command === '' || command === commandOf(parent)) continue;
+    // Its own time and that of its ended children, in hundredths of a second.
+    const times = readOrEmpty(`${proc}/${pid}/stat`).split(') ').at(-1)!.split(' ').slice(11, 15);
+    sums.cpuSeconds += times.reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
     const size = (name: string): number => Number(new RegExp(`${name}:\\s*(\\d+)`).exec(status)?.[1] ?? 0) * 1.024e-3;
     if (status.startsWith('Name:\tetcd\n')) Object.assign(sums, { server: size('VmRSS'), heap: size('RssAnon') });
     else sums.tool += size('VmRSS');
@@ -163,10 +166,10 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
   await watcher.waitForOutput(/watching/);
 
   const peak = { tool: 0, server: 0, heap: 0 };
-  const received: [at: number, bytes: number][] = [];
+  const samples: { at: number; received: number; cpuSeconds: number }[] = [];
   const sampler = setInterval(() => {
-    received.push([Date.now(), bed.traffic(LAPTOP).received]);
     const now = laptopMemory(bed);
+    samples.push({ at: Date.now(), received: bed.traffic(LAPTOP).received, cpuSeconds: now.cpuSeconds });
     for (const name of ['tool', 'server', 'heap'] as const) peak[name] = Math.max(peak[name], now[name]);
   }, 50);
   const before = bed.traffic(LAPTOP);
@@ -181,7 +184,7 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
   assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
   if (options.steps && way === 'script') showScriptSteps(output, began);
   else if (options.steps) showSteps(way, (JSON.parse(output) as { data: RunReport }).data, began);
-  const [, early = after.received] = received.find(([at]) => at >= seen.firstWriteAt) ?? [];
+  const until = (time: number) => samples.findLast(({ at }) => at <= time)!;
   return {
     'first write, s': (seen.firstWriteAt - began) / 1000,
     'full strength, s': (seen.fullStrengthAt - began) / 1000,
@@ -192,7 +195,11 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
     "the survivor's files, MB": dataBytes / 1e6,
     'received by the laptop, MB': (after.received - before.received) / 1e6,
     "the same in % of the survivor's files": (100 * (after.received - before.received)) / dataBytes,
-    'received until the first write, MB': (early - before.received) / 1e6,
+    'received until the first write, MB': (until(seen.firstWriteAt).received - before.received) / 1e6,
+    'received until full strength, MB': (until(seen.fullStrengthAt).received - before.received) / 1e6,
+    'processor seconds of the laptop until the first write': until(seen.firstWriteAt).cpuSeconds,
+    'the same until full strength': until(seen.fullStrengthAt).cpuSeconds,
+    'the same in all': Math.max(...samples.map(({ cpuSeconds }) => cpuSeconds)),
     'sent by the laptop, MB': (after.sent - before.sent) / 1e6,
   };
 }

@@ -6,12 +6,11 @@ import {
   NOTHING_COMPARED,
   readOne,
   readWhileAllowed,
+  type ValueComparison,
   type ValueRepair,
 } from '../../../disk/value-check.ts';
-import { CorruptDataError } from '../../../errors.ts';
 import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 import { BoltFile, readBolt } from '../../../formats/bbolt/file.ts';
-import { ProtobufError } from '../../../formats/protobuf.ts';
 import { counted } from '../../../model/measure-words.ts';
 import type { LogRecord } from '../../../model/reading.ts';
 import { FileSource } from '../../../system/file-source.ts';
@@ -46,33 +45,32 @@ export const compareValues: CompareValues = async (directory, link) => {
   const records: Iterable<LogRecord> = { [Symbol.iterator]: () => readRecords(segments, survey, ends, { from }) };
   const earlierRevision = (db.revision ?? 0) - countRevisions(records, to);
   const firstRevision = await fetchRows(db.bolt, earlierRevision + 1, link);
-  try {
-    // A restored member begins a new log, and has the rows of its snapshot.
-    const isFromFirst = from === 1 && earlierRevision <= 1 && !survey.votedInFirstTerm;
-    const found = await readOne(link, () => compareRows(db.bolt, db, records, isFromFirst, firstRevision));
-    const { changedRows, lostWrite } = found;
-    const gap = findGap(db, firstRevision);
-    const isPlain = gap === null && changedRows.length > 0 && changedRows.length <= MAX_REPAIRS;
-    const puts = isPlain ? findTruePuts(changedRows, new PutReader(db).read(records), found.hasUnusedPuts) : [];
-    const isRepairable = isPlain && puts.every((put) => put !== null);
-    const faults = [
-      changedRows.length > 0 &&
-        `${counted(changedRows.length, 'row')} of the db, the first at revision ${changedRows[0]?.revision}, ${changedRows.length === 1 ? 'is' : 'are'} not what the log wrote`,
-      lostWrite !== null && `the db lacks the write of entry ${lostWrite.index}`,
-      gap !== null && `the db lacks revision ${gap}`,
-    ];
-    return {
-      entries: { from, to },
-      damage: faults.filter(Boolean).join(', and ') || null,
-      keys: [...new Set([...puts.flatMap((put) => put?.key ?? []), ...changedRows.map(({ key }) => key)])],
-      doubt,
-      findRepairs: isRepairable ? () => findRepairs(place, changedRows, puts, link) : null,
-    };
-  } catch (error) {
-    if (error instanceof ProtobufError) throw new CorruptDataError(place.name, 0, `a row cannot be decoded`);
-    throw error;
-  }
+  // A restored member begins a new log, and has the rows of its snapshot.
+  const isFromFirst = from === 1 && earlierRevision <= 1 && !survey.votedInFirstTerm;
+  const found = await readOne(link, () => compareRows(db.bolt, db, records, isFromFirst, firstRevision));
+  return { entries: { from, to }, doubt, ...explain(found, findGap(db, firstRevision), { db, records, link }) };
 };
+
+function explain(
+  { changedRows: rows, lostWrite, hasUnusedPuts }: ReturnType<typeof compareRows>,
+  gap: number | null,
+  { db, records, link }: { db: EtcdDb; records: Iterable<LogRecord>; link: CheckLink },
+): Pick<ValueComparison, 'damage' | 'keys' | 'findRepairs'> {
+  const isPlain = gap === null && rows.length > 0 && rows.length <= MAX_REPAIRS;
+  const puts = isPlain ? findTruePuts(rows, new PutReader(db).read(records), hasUnusedPuts) : [];
+  const isRepairable = isPlain && puts.every((put) => put !== null);
+  const faults = [
+    rows.length > 0 &&
+      `the db differs from the log in ${counted(rows.length, 'row')}, first at revision ${rows[0]?.revision}`,
+    lostWrite !== null && `the db lacks the write of entry ${lostWrite.index}`,
+    gap !== null && `the db lacks revision ${gap}`,
+  ];
+  return {
+    damage: faults.filter(Boolean).join(', and ') || null,
+    keys: [...new Set([...puts.flatMap((put) => put?.key ?? []), ...rows.map(({ key }) => key)])].filter(Boolean),
+    findRepairs: isRepairable ? () => findRepairs(db.bolt.source, rows, puts, link) : null,
+  };
+}
 
 async function fetchLog(segments: readonly WalSegment[], link: CheckLink): Promise<void> {
   wantLogEnds(segments);

@@ -364,7 +364,7 @@ class Run {
       const health = await growCluster(steps, course);
       const [pods, returned] = await Promise.all([awaitReadyPods(survey, true), describeReturnedVoters(course)]);
       const strength = judgeOutcome(health, preview.voters.wanted);
-      const { notes, sourceCheck, hasRepaired = false } = await checking.finish(strength === 'done');
+      const { notes, sourceCheck, hasRepaired } = await checking.finish(strength === 'done');
       const state = sourceCheck === undefined ? strength : 'partial';
       if (state === 'done') {
         journal.note({ event: 'done' });
@@ -379,7 +379,7 @@ class Run {
       };
       await keepReport(report, options.tool);
       await recordInRepository(this.backup, report, options);
-      return { ...report, changed: hasRepaired || changesHosts(course) };
+      return { ...report, changed: hasRepaired === true || changesHosts(course) };
     } catch (error) {
       await checking?.cancel();
       this.serversNow = await observeServers(course);
