@@ -113,9 +113,8 @@ async function halfUpgraded(stage: Scene): Promise<void> {
   operator.trouble = null;
   const agent = await RestartAgent.start((name) => cluster.restart(cluster.names.indexOf(name)));
   try {
-    operator.planFlags = ['--hook-restart', agent.hook(), '--soak', '0s'];
-    // Only its hosts can lock a Vault.
-    if (cluster.variable === 'VAULT_TOKEN') operator.planFlags = [...operator.planFlags, '--override', 'no-lock'];
+    // Vault has no place for the key of the lock, and the narrow tokens of the others may not write it.
+    operator.planFlags = ['--hook-restart', agent.hook(), '--soak', '0s', '--override', 'no-lock'];
     await operator.follow(await operator.expect('upgrade plan', truth), healthy(stage), { executes: true });
     assert.deepEqual(agent.restarts.toSorted(), cluster.names.toSpliced(first, 1));
   } finally {

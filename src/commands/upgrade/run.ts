@@ -42,7 +42,7 @@ import type { Records } from '../../engine/operations/change/records.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { hasMembersOf, leadsTo, withScope } from '../../engine/workflows/upgrade/plan-scope.ts';
-import { findFault, snapshotOf, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
+import { snapshotOf, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
 import { type UpgradePlan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import {
   findEarlierFaults,
@@ -191,7 +191,7 @@ fewer than three voters, every restart is an outage, so you must confirm with th
         'this upgrade was aborted',
         `Plan again: ${commandText('upgrade plan', [], { to: plan.to, 'hook-prepare': plan.hookPrepare, 'hook-restart': plan.hookRestart, ...repeatChecks({ check: plan.checkCommands, soak: plan.soakMs }), ...opened.connection })}`,
       );
-    if (state !== 'done') checkCommands(found, events, flags.to !== undefined);
+    if (state !== 'done') checkCommands(found, flags.to !== undefined);
     const file = isNamed ? found.file : undefined;
     const repeated = { ...typedConnection(flags), ...repeatRestartFlags(flags) };
     return this.carryOut({
@@ -272,14 +272,14 @@ async function readMembers({ cluster }: OpenedCluster, events: readonly UpgradeE
  * The commands of an upgrade are not in its record, so whoever continues it has to give them again.
  * @param isExplicit Whether the command line describes the whole upgrade, and so may choose other means.
  */
-function checkCommands(found: FoundUpgrade, events: readonly UpgradeEvent[], isExplicit: boolean): void {
+function checkCommands(found: FoundUpgrade, isExplicit: boolean): void {
   const lacked = listLackedCommands(found);
-  const hasFailedCheck = found.plan.members.some(({ id }) => findFault(id, events)?.cause === 'check');
-  const needed = lacked.find((flag) => (flag === 'check' ? hasFailedCheck : flag === 'hook-restart' && !isExplicit));
+  const needed = lacked.find((flag) => flag === 'check' || (flag === 'hook-restart' && !isExplicit));
+  const without = needed === 'check' ? '. To go on without a check, give --check true' : '';
   if (needed !== undefined)
     throw new UsageError(
-      `the unfinished upgrade was begun with --${needed}${needed === 'check' ? ', which has failed' : ''}`,
-      'Its command is not recorded with the cluster. Give it again, or name a copy of the plan',
+      `the unfinished upgrade was begun with --${needed}`,
+      `Its command is not recorded with the cluster. Give it again, or name a copy of the plan${without}`,
     );
   if (lacked.length > 0)
     showWarning(`This upgrade was begun with ${showList(lacked.map((flag) => `--${flag}`))}, and goes on without.`);

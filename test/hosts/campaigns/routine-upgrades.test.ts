@@ -134,6 +134,8 @@ describe('hosts: a patch of etcd whose check fails on the last member', function
     const run = `raft-inspector upgrade run --soak 0s --to ${to} ${typedFlags(bed())} ${hook} --check 'echo >>calls; [ $(wc -l <calls) -lt 3 ]' --execute`;
     const first = await type(bed(), run);
     assert.deepEqual([first.code, first.data.members.map(({ version }) => version)], [8, [to, to, to]], first.said);
+    const unchecked = await type(bed(), run.replace(/--check '.*'/, ''));
+    assert.match(unchecked.problem, /was begun with --check/, unchecked.said);
     assert.equal((await type(bed(), `raft-inspector upgrade abort ${typedFlags(bed())} --execute`)).code, 0);
     const again = await type(bed(), run);
     assert.deepEqual([again.code, again.data.snapshot], [8, first.data.snapshot], again.said);

@@ -49,7 +49,7 @@ export async function preflight(
   cluster: LiveCluster,
   list: MemberList,
   to: string,
-  { timeoutMs, connection = {}, failed = [], settings, isPrepared = false }: PreflightOptions,
+  { timeoutMs, connection = {}, failed = [], settings, isPrepared }: PreflightOptions,
 ): Promise<Preflight & { readonly unchecked: readonly CheckLine[] }> {
   const checks: CheckLine[] = [];
   const obstacles: Obstacle[] = [];
@@ -84,9 +84,12 @@ export async function preflight(
     (await upgradeRules(cluster.kind).checkCluster?.(upgraded)) ?? NOTHING_FOUND,
     await checkConditions(upgraded, settings),
   );
-  const isCheckedLater = isPrepared && settings !== undefined && settings.size >= list.members.length;
-  const found = isCheckedLater ? leaveSettingsToHook(ofProduct) : ofProduct;
+  const found = isPrepared && coversAll(settings, list) ? leaveSettingsToHook(ofProduct) : ofProduct;
   return { ...joinPreflights({ checks, obstacles }, found), unchecked: found.checks.filter(({ ok }) => ok === null) };
+}
+
+function coversAll(settings: SettingsOnHosts | undefined, { members }: MemberList): boolean {
+  return settings !== undefined && settings.size >= members.length;
 }
 
 function leaveSettingsToHook({ checks, obstacles }: Preflight): Preflight {

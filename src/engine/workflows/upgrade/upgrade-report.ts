@@ -3,7 +3,9 @@ import type { ForecastReport } from '../../operations/steps/forecasts.ts';
 import type { StoppedServer } from '../../operations/restart/stopped-servers.ts';
 import { isAllWell } from './waits.ts';
 import {
+  attemptOf,
   findFault,
+  isUnfinished,
   isUpgraded,
   listRemaining,
   restartRecord,
@@ -63,6 +65,11 @@ export function upgradeReport(
 ): UpgradeReport {
   const list = asPlannedMembers(plan, listed);
   const [next] = listRemaining(plan, list, events);
+  const hasVersion = (id: string): boolean =>
+    list.members.some((each) => each.id === id && isUpgraded(plan, each, events));
+  // Its soak and its checks may be still to come.
+  const isInTurn = (id: string): boolean =>
+    isUnfinished({ id }, events) && attemptOf(id, events).some(({ event }) => event === 'restart');
   const members = plan.members.map((planned): UpgradedMember => {
     const member = list.members.find(({ id }) => id === planned.id);
     const ended = restartRecord(plan, planned.id, events);
@@ -73,7 +80,7 @@ export function upgradeReport(
       to: plan.to,
       version: member?.version ?? null,
       gapMs: ended?.gapMs ?? null,
-      isDone: member !== undefined && isUpgraded(plan, member, events),
+      isDone: hasVersion(planned.id) && !isInTurn(planned.id),
       ...(fault !== undefined && { fault }),
       ...(ended?.isObserved === false && { isUnverified: true }),
       isNext: planned.id === next?.id,
@@ -81,6 +88,7 @@ export function upgradeReport(
     };
   });
   const done = members.filter(({ isDone }) => isDone).length;
+  const switched = plan.members.filter(({ id }) => hasVersion(id)).length;
   const gaps = members.flatMap(({ gapMs }) => gapMs ?? []);
   const isBegun = events.some(({ event }) => event === 'restart');
   const isAborted = events.findLast(({ event }) => event === 'aborted' || event === 'run')?.event === 'aborted';
@@ -102,7 +110,7 @@ export function upgradeReport(
     longestGapMs: gaps.length === 0 ? null : Math.max(...gaps),
     ...(finishedAt !== undefined && { finishedAt }),
     ...(snapshot !== null && { snapshot }),
-    wayBack: judgeWayBack(plan.kind, plan.from, plan.to, done, members.length).explanation,
+    wayBack: judgeWayBack(plan.kind, plan.from, plan.to, switched, members.length).explanation,
     ...judgeStopping(list, plan),
   };
 }

@@ -13,6 +13,7 @@ import { runUpgrade } from '../../../../src/engine/workflows/upgrade/run-upgrade
 import { firstSoakMs } from '../../../../src/engine/workflows/upgrade/soak.ts';
 import { UpgradeJournal } from '../../../../src/engine/workflows/upgrade/upgrade-journal.ts';
 import { planUpgrade, type UpgradePlan } from '../../../../src/engine/workflows/upgrade/upgrade-plan.ts';
+import { upgradeReport } from '../../../../src/engine/workflows/upgrade/upgrade-report.ts';
 import type { UpgradeRun } from '../../../../src/engine/workflows/upgrade/upgrade-run.ts';
 import { FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -122,6 +123,20 @@ describe('the defaults of an upgrade', () => {
       await run(plan, {}, file);
       assert.ok(restarts.get('n3')! >= continuedAt + 120 && gaps()[1]! < 15, gaps().join());
     });
+
+  it('does not call a member done whose watch never ended', async () => {
+    const plan = planned();
+    const progress = (): void => {
+      if (seconds() > 100) throw new UnreachableError('interrupted', '');
+    };
+    await assert.rejects(run(plan, { progress }), /interrupted/);
+    const [first] = upgradeReport(
+      plan,
+      cluster.list,
+      UpgradeJournal.read(path.join(root, 'plan.yaml'), plan.planId),
+    ).members;
+    assert.deepEqual([first?.version, first?.isDone], [NEW, false]);
+  });
 
   it('watches only once if it is run one member at a time, as by a runbook', async () => {
     const plan = planned();

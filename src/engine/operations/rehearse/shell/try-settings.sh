@@ -14,7 +14,7 @@ confined timeout 10 true 2>/dev/null || skip no-namespace
 trap 'rm -rf "$output" "$files"' EXIT
 # A file does not wait for the children that a wrapper may leave behind, as a pipe would.
 (
-  eval "$command" && chown -R "$owner" "$files" || skip no-room
+  { eval "$command" && chown -R "$owner" "$files"; } || skip no-room
   confined timeout -s KILL 30 "$@" </dev/null >"$output" 2>&1
   printf 'exit\t%s\n' "$?"
 )
