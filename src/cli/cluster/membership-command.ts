@@ -6,12 +6,7 @@ import path from 'node:path';
 import { type Interfaces } from '@oclif/core';
 import { EXIT, InspectorError, RefusedError, UsageError } from '../../engine/errors.ts';
 import { isLoopback } from '../../engine/workflows/doctor/cluster/host-commands.ts';
-import {
-  waitForMember,
-  runMembership,
-  type MembershipReport,
-  type StepReport,
-} from '../../engine/operations/members/run.ts';
+import { waitForMember, type MembershipReport, type StepReport } from '../../engine/operations/members/run.ts';
 import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { Reached } from '../../engine/live/membership-rules.ts';
@@ -55,11 +50,14 @@ import type { ChangeRecord } from '../../engine/model/change-record.ts';
 import type { Intent } from '../../engine/operations/change/change.ts';
 import type { Gate } from '../../engine/operations/change/gate.ts';
 import { findChanges, recordsOf, whileLocked, withChanges } from './changes.ts';
+import { planRetiring, takeWithoutJoiner, warnOfRejoin, withRetired } from './retiring.ts';
+import type { Retired, Retiring } from '../../engine/workflows/membership/leaving.ts';
 import { hang } from '../render/screen.ts';
 import type { MemberChangeOnHosts, HostOutcome, NamedMember } from '../../engine/workflows/membership/on-hosts.ts';
 import {
   hostChangeLines,
   retireAdviceLines,
+  retiringLines,
   showInstruction,
   type StartAdvice,
   startAdviceLines,
@@ -92,6 +90,8 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
   settings: readonly string[];
   /** Where the steps are written down; null for a preview, and for a change of one step. */
   journal: string | null;
+  /** What was done on the host of the member that has left. */
+  retired?: Retired;
   /** What the preview has found out about the hosts. Absent if nothing is done on hosts. */
   forecast?: Pick<Forecast, 'warnings' | 'edits'>;
 }
@@ -130,6 +130,8 @@ interface Planned {
   readonly start: StartAdvice | null;
   /** Null if nothing is done on hosts. */
   readonly onHosts: MemberChangeOnHosts | null;
+  /** Null if no member leaves, or its host is left to the operator. */
+  readonly retiring: Retiring | null;
   /** The command that makes it. */
   readonly again: Command;
   /** Whether a prompt asks for the cluster id, so that no flag has to. */
@@ -147,9 +149,9 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     return withCluster(flags, async (opened) => {
       const list = await readMembers(opened, use, flags.execute === true);
       const planned = await planChange(use, opened, list, flags);
-      const { plan, onHosts } = planned;
-      if (plan.steps.every((step) => step.isDone)) return alreadyAnswer(planned, use);
-      refuseObstacles(onHosts?.forecast.obstacles ?? []);
+      const { plan, onHosts, retiring } = planned;
+      if (retiring === null && plan.steps.every((step) => step.isDone)) return alreadyAnswer(planned, use);
+      refuseObstacles([onHosts, retiring].flatMap((part) => part?.forecast.obstacles ?? []));
       const preview = previewAnswer(planned, list);
       const consent = await consentTo({
         ...flags,
@@ -192,10 +194,11 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const { runOnHosts } = await import('../../engine/workflows/membership/on-hosts.ts');
     const journal = use.keepsJournal ? openJournal(plan, use.command, flags.case) : null;
     this.changing(again);
-    const run = await runOnHosts(opened.cluster, plan, onHosts, {
+    const timeoutMs = this.globals.timeout ?? HOST_TIMEOUT_MS;
+    const taken = await runOnHosts(opened.cluster, plan, onHosts, {
       ...joinOptions(flags),
       overrides: this.globals.override,
-      timeoutMs: this.globals.timeout ?? HOST_TIMEOUT_MS,
+      timeoutMs,
       unsealTimeoutMs: unsealWaitMs(this.globals.timeout),
       journal: journal ?? NO_JOURNAL,
       gate,
@@ -205,6 +208,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
         showInstruction(step);
       },
     }).finally(() => journal?.close());
+    const run = await withRetired(taken, planned, opened.cluster, { gate, timeoutMs });
     this.clearProgress();
     const failed = await warnOfFailedVoters(opened.cluster, plan, run.failure === null);
     const whole = { ...run, warnings: [...run.warnings, ...failed] };
@@ -227,10 +231,11 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     this.changing(again);
     const shown = announceStart(planned, timeoutMs);
     const options = { timeoutMs, journal: journal ?? NO_JOURNAL, gate, ...REAL_CLOCK };
-    const run = await runMembership(cluster, plan, options).finally(() => journal?.close());
+    const taken = await takeWithoutJoiner(cluster, planned, options).finally(() => journal?.close());
+    const run = await withRetired(taken, planned, cluster, options);
     if (run.failure !== null) {
       const saysItAll = changedNothing(run.failure) || plan.steps.length === 1;
-      if (saysItAll && !hasChanged(plan, run.steps)) throw run.failure;
+      if (saysItAll && taken.failure !== null && !hasChanged(plan, run.steps)) throw run.failure;
       return withFailure(buildAnswer(shown, 'partial', [again], run, journal?.file), run.failure);
     }
     const { awaits } = use;
@@ -321,7 +326,10 @@ async function planChange(
   const onHosts = await findHostChange(use, opened, list, flags);
   const request = onHosts?.request ?? use.request(cluster.kind);
   const own = planMembership(request, list, cluster.kind);
-  const plan = { ...own, severe: own.severe ?? onHosts?.severe ?? null };
+  const retiring = await planRetiring(opened, list, own, onHosts?.server ?? null, (each) => isSameChange(each, use));
+  // An interrupted command may have left nothing but the host of the old member.
+  const isOnlyRetiring = retiring !== null && own.steps.every(({ isDone }) => isDone);
+  const plan = { ...own, severe: isOnlyRetiring ? null : (own.severe ?? onHosts?.severe ?? null) };
   const again = withFlags(use.command, {
     override: flags.override,
     ...opened.connection,
@@ -330,7 +338,16 @@ async function planChange(
   const settings = isLab || onHosts !== null ? [] : settingsFor(request, list, cluster.kind, opened);
   const from = opened.hosts === null ? flags.from : undefined;
   const start = settings.length === 0 ? null : await adviseStart(request, list, settings, opened, from);
-  return { opened, plan, settings, start, onHosts, again, isAsked: flags.execute };
+  return {
+    opened,
+    plan,
+    settings,
+    start,
+    onHosts: isOnlyRetiring ? null : onHosts,
+    retiring,
+    again,
+    isAsked: flags.execute,
+  };
 }
 
 /** Throws the first obstacle. Its hint lists the others, so that all can be corrected at once. */
@@ -364,14 +381,6 @@ function previewAnswer(planned: Planned, { pendingChange }: MemberList): Answer<
   const what = `another membership change (entry ${pendingChange.index}) is not committed yet`;
   const fix = 'Wait for it: only one change can run at a time';
   return { ...preview, findings: [...(preview.findings ?? []), finding('change-pending', 'warn', what, { fix })] };
-}
-
-/** Only the execution can refuse this, because a server that has just been stopped is called healthy for a while. */
-function warnOfRejoin({ members }: MembershipPlan, kind: ClusterKind): Finding[] {
-  const fix = productNamed(kind).membership.beforeRemoval;
-  const leaving = members.find(({ sign, healthy }) => sign === '-' && healthy);
-  if (fix === null || leaving === undefined) return [];
-  return [finding('still-running', 'warn', `${leaving.name} cannot be removed while it runs`, { fix })];
 }
 
 /** Tells the operator to start the new member, if the change waits for it. Returns what the result has yet to show. */
@@ -447,35 +456,34 @@ async function caughtUp(
   }
 }
 
+function beforeRun({ id, isDone }: MembershipPlan['steps'][number]): StepReport {
+  return { id, status: isDone ? 'already' : 'not-started', index: null, durationMs: 0 };
+}
+
 /** @param run Null where nothing was run. */
 function buildAnswer(
-  { opened, plan, settings, start, onHosts, isAsked }: Planned,
+  { opened, plan, settings, start, onHosts, retiring, isAsked }: Planned,
   state: ChangeState,
   next: Command[],
-  run: (MembershipReport & { outcome?: HostOutcome }) | null = null,
+  run: (MembershipReport & { outcome?: HostOutcome; retired?: Retired }) | null = null,
   journal: string | null = null,
 ): Answer<MembershipChangeReport> {
   const { kind } = opened.cluster;
   const { configurationIndex: _index, steps: planned, ...shown } = plan;
-  const steps =
-    run?.steps ??
-    planned.map(({ id, isDone }): StepReport => ({
-      id,
-      status: isDone ? 'already' : 'not-started',
-      index: null,
-      durationMs: 0,
-    }));
+  const steps = run?.steps ?? planned.map(beforeRun);
   // A member that caught up during this run is started already.
   const hasStarted =
     (state === 'already' && productNamed(kind).membership.joinsByItself) ||
-    (run?.steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait') ?? false);
+    steps.some((step, at) => step.status === 'done' && planned[at]?.kind === 'wait');
   const needsConfirm = state === 'preview' && plan.severe !== null && !opened.isLab && !isAsked;
-  const findings = [...(run?.warnings ?? []), ...(hasStarted ? [] : unreachedFrom(plan, kind))];
-  if (state === 'preview' && onHosts === null) findings.push(...warnOfRejoin(plan, kind));
+  const { warnings = [], retired } = run ?? {};
+  const findings = [...warnings, ...(hasStarted ? [] : unreachedFrom(plan, kind))];
+  if (state === 'preview' && (onHosts ?? retiring) === null) findings.push(...warnOfRejoin(plan, kind));
   // On hosts, the step that waits for a server also prepares and starts it.
-  const changed = hasChanged(plan, steps) || (onHosts !== null && steps.some(({ status }) => status === 'done'));
+  const hasActed = onHosts === null ? hasChanged(plan, steps) : steps.some(({ status }) => status === 'done');
+  const changed = hasActed || retired !== undefined;
   return {
-    data: { state, changed, ...shown, steps, settings, journal, ...forecastData(onHosts) },
+    data: { state, changed, ...shown, steps, settings, journal, ...hostData(onHosts, retired) },
     findings,
     findingsDecide: state !== 'partial',
     exits: state === 'partial' ? [EXIT.partial] : [],
@@ -483,15 +491,20 @@ function buildAnswer(
     *screen(style) {
       yield* membershipChangeLines({ plan, state, kind, run, needsConfirm, findings }, style);
       const product = productNamed(kind);
-      if (onHosts !== null && state !== 'already') yield* hostChangeLines(onHosts, run?.outcome ?? null, style);
-      if (!opened.isLab && onHosts?.isInPlace !== true) yield* retireAdviceLines(plan, product, style);
+      if (onHosts !== null && state !== 'already') {
+        const leaving = retiring === null ? onHosts.leaving : null;
+        yield* hostChangeLines({ ...onHosts, leaving }, run?.outcome ?? null, style);
+      }
+      if (retiring !== null) yield* retiringLines(retiring, retired, style);
+      else if (!opened.isLab && onHosts?.isInPlace !== true) yield* retireAdviceLines(plan, product, style);
       if (start !== null && !hasStarted) yield* startAdviceLines(start, product, style);
     },
   };
 }
 
-function forecastData(onHosts: MemberChangeOnHosts | null): Pick<MembershipChangeReport, 'forecast'> {
-  return onHosts === null ? {} : { forecast: { warnings: onHosts.forecast.warnings, edits: onHosts.forecast.edits } };
+function hostData(onHosts: MemberChangeOnHosts | null, retired: Retired | undefined) {
+  const forecast = onHosts && { warnings: onHosts.forecast.warnings, edits: onHosts.forecast.edits };
+  return { ...(forecast && { forecast }), ...(retired && { retired }) };
 }
 
 /**

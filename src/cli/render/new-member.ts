@@ -1,5 +1,6 @@
 import type { MembershipPlan } from '../../engine/operations/members/plan.ts';
 import type { MemberChangeOnHosts, HostOutcome } from '../../engine/workflows/membership/on-hosts.ts';
+import type { Retired, Retiring } from '../../engine/workflows/membership/leaving.ts';
 import { showList, showSize } from '../../engine/model/measure-words.ts';
 import { joinCaution, type ManualStep, retireWords } from '../../engine/model/old-members.ts';
 import type { Product } from '../../engine/products/product.ts';
@@ -35,14 +36,39 @@ export function showInstruction({ text, command }: Required<ManualStep>): void {
   showOnStderr((style) => [...hang(style, '  ', text), `    ${command}`].map(escapeControl));
 }
 
+const LISTS = 'Take it out of your profiles, and of the hosts that snapshot follow is given.';
+
 /** What the operator does on the host of a member that is removed. */
 export function* retireAdviceLines({ members }: MembershipPlan, product: Product, style: Style): Lines {
   const leaving = members.find(({ sign }) => sign === '-');
   if (leaving === undefined) return;
   const when = leaving.healthy ? ', once it is removed' : '';
   const text = `${retireWords(product.recovery.hostAdvice, 'it')}. With its old settings, a server without data may found a new cluster.`;
-  const lists = 'Take it out of your profiles, and of the hosts that snapshot follow is given.';
-  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [text, lists], style);
+  yield* manualLines(`On the old host of ${leaving.name}${when}:`, [text, LISTS], style);
+}
+
+/** What the command does on the host of a member that leaves, or has done there. */
+export function* retiringLines(
+  { server, isRunning, forecast }: Retiring,
+  done: Retired | undefined,
+  style: Style,
+): Lines {
+  const { host, product, service, data } = server;
+  if (done === undefined) {
+    const steps = [
+      `${isRunning ? `Stop ${product.title}, and keep` : 'Keep'} ${service.title} from starting, also after a reboot.`,
+      `Set the data in ${data.dataDir} aside. Nothing is deleted.`,
+    ];
+    yield* manualLines(`On ${host.name}, this command will:`, steps, style);
+    return yield* manualLines('Before you continue:', forecast.warnings, style);
+  }
+  const kept = `${product.title} is stopped, and stays down until this tool makes the host a member again.`;
+  const steps = [
+    done.takeBack === null ? kept : { text: `${kept} To start it by hand, first type there:`, command: done.takeBack },
+    ...(done.keptIn === null ? [] : [`Its data is kept in ${done.keptIn}.`]),
+    LISTS,
+  ];
+  yield* manualLines(`On ${host.name}:`, steps, style);
 }
 
 /** What the command does on each host, or has done there. */

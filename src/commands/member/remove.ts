@@ -20,6 +20,8 @@ export default class MemberRemove extends MembershipCommand {
 the leadership is moved first. If the token does not allow that, or --timeout leaves less than 20 seconds, the others
 hold an election instead. The member's id can never be used again.
 
+With --host or --container, its server is stopped and kept from starting, and its data is set aside.
+
 If the cluster could not lose another member afterwards, you must confirm with the cluster id. Exits 0 if the member was
 already removed.
 

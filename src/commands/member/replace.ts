@@ -11,7 +11,8 @@ export default class MemberReplace extends MembershipCommand {
   static override description = `Without --execute, this command only previews the change. If the old member is up, it
 stays until the new one is a voter: the steps are add, wait, promote and remove. If it is down, it is removed first.
 
-With --host, the command also prepares and starts the new server on its host, and stops the old one. To rebuild a member
+With --host, the command also prepares and starts the new server on its host. It stops the old one, keeps it from
+starting, and sets its data aside. To rebuild a member
 on the same host after its data was lost or damaged, or if its state differs from the others',
 give its name twice. The embedded engine needs a new id and the
 old address instead.

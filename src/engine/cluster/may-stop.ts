@@ -1,7 +1,7 @@
 // A server is stopped only if it is certain which member it is, the cluster can do without that member, and no data
 // ends with its process.
 import { DriftError, RefusedError } from '../errors.ts';
-import { type LiveMember, type MemberList, nameOf } from '../live/member-list.ts';
+import { type LiveMember, type MemberList, memberOf, nameOf } from '../live/member-list.ts';
 import type { RunningHook } from '../model/change-record.ts';
 import { describeLostFiles, type LostFile } from '../model/lost-files.ts';
 import { showList, showMoment } from '../model/measure-words.ts';
@@ -37,6 +37,29 @@ export function findHostToStop<Host extends HostFacts>(
   return unknown(
     `the server on ${host.name} does not say who it is, and has the ${basis} of ${subject} but not its address`,
   );
+}
+
+/**
+ * Finds the host of a member that leaves, or has just left. Null unless it is certain. A name alone does not show that a
+ * stopped server is that of a listed member, because settings are copied.
+ */
+export function findHostToRetire<Host extends HostFacts>(
+  { id, name }: { readonly id: string; readonly name: string },
+  list: MemberList,
+  hosts: readonly Host[],
+): Host | null {
+  const member = memberOf(list, id);
+  if (member === undefined) {
+    const [host, rival] = hosts.filter(
+      (each) =>
+        provenMember([{ id, name, addresses: [] }], each) && findClashes(list.members, each.identity).length === 0,
+    );
+    return rival === undefined ? (host ?? null) : null;
+  }
+  const found = findHostToStop(list.members, hosts, member);
+  if (!found.isKnown || found.value === null) return null;
+  const host = found.value;
+  return host.isRunning || isAtAddress(host, member) || (host.identity.id === id && !member.healthy) ? host : null;
 }
 
 /** Whether the cluster would lose its majority without this member. */

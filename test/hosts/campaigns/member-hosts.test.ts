@@ -3,6 +3,7 @@ import type { MembershipChangeReport } from '../../../src/cli/cluster/membership
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
 import { useBed, waitFor } from '../bed/bed.ts';
 import { failInSwap } from '../failing-swap.ts';
+import { previewAndExecute, type, typedFlags } from '../releases.ts';
 
 describe('member add and member replace on hosts', function () {
   this.timeout(240_000);
@@ -27,7 +28,10 @@ describe('member add and member replace on hosts', function () {
     const before = await bed().root(4, `cat ${SETTINGS}`);
     const { code, stdout } = await bed().cli(['member', 'replace', 'etcd-3', 'etcd-4', ...hosts()]);
     assert.equal(code, 0);
-    assert.match(stdout, /On etcd-4, this command will:\n.*Change the settings[^]*On etcd-3, it will:\n.*Stop etcd/);
+    assert.match(
+      stdout,
+      /On etcd-4, this command will:\n.*Change the settings[^]*On etcd-3, this command will:\n.*Stop etcd/,
+    );
     assert.equal(await bed().root(4, `cat ${SETTINGS}`), before);
     assert.match((await member(2, 'add', 'etcd-9')).error?.message ?? '', /^etcd-9 is not the name of a usable host/);
     const moved = await member(2, 'add', 'etcd-4', 'https://10.77.0.99:2380');
@@ -55,13 +59,14 @@ describe('member add and member replace on hosts', function () {
   });
 
   it('sets the data of a former member aside, after a confirmation, and continues after a kill', async () => {
+    await bed().root(3, 'cp -a "$(find "$1" -mindepth 2 -type d -name member)" "$1"', bed().installer.dataDir);
     assert.match((await member(2, 'add', 'etcd-3', '--execute')).error?.message ?? '', /needs your confirmation/);
     const running = bed().spawnCli(['member', 'add', 'etcd-3', ...hosts(), ...confirmed]);
     await waitFor('the start of etcd-3', () => bed().root(3, 'grep -q STATE=existing "$1" && pidof etcd', SETTINGS));
     await running.killGroup();
     await member(0, 'add', 'etcd-3', ...confirmed);
     await bed().waitHealthy([1, 2, 3, 4]);
-    assert.equal((await bed().root(3, 'find /var/lib/etcd -name db | wc -l')).trim(), '2');
+    assert.equal((await bed().root(3, 'find /var/lib/etcd -name db | wc -l')).trim(), '3');
     assert.equal((await member(0, 'add', 'etcd-3', ...confirmed)).data.state, 'already');
   });
 
@@ -114,5 +119,23 @@ describe('member add and member replace on hosts', function () {
     const { code, stdout, stderr } = await running.ended;
     assert.equal(code, 0, stdout + stderr);
     assert.doesNotMatch(stdout, /ETCD_/);
+  });
+});
+
+describe('member add beside another Vault', function () {
+  this.timeout(240_000);
+  const bed = useBed({ product: 'vault', hosts: 1, spares: 2 });
+
+  it('refuses a host whose retry_join names that one, unless it is overridden', async () => {
+    const tool = (words: string, ...hosts: number[]) =>
+      `raft-inspector ${words} ${typedFlags(bed()).replace(/--host \S+/g, '')} ${bed().hostFlags(hosts).join(' ')}`;
+    await bed().root(2, "sed -i '/retry_join {/,/^  }/d' /etc/vault.d/vault.hcl");
+    assert.equal((await bed().cli(['snapshot', 'save', ...bed().hostFlags([1]), '-o', 'night.snap'])).code, 0);
+    await previewAndExecute(bed(), tool('recover run --snapshot night.snap --skip-rehearsal', 2));
+
+    const refused = await type(bed(), tool('member add vault-3', 2, 3));
+    assert.match(refused.problem, /^joins-other-cluster: retry_join on vault-3/, refused.said);
+    const warned = await type(bed(), tool('member add vault-3 --override joins-other-cluster', 2, 3));
+    assert.match(warned.next.join(), /--override joins-other-cluster/, warned.said);
   });
 });

@@ -186,7 +186,7 @@ export const FAULTS: readonly PlantedFault[] = [
     title: 'member replace stops a voter after another has died',
     edits: [
       [
-        'engine/workflows/membership/on-hosts.ts',
+        'engine/workflows/membership/leaving.ts',
         "permit: { kind: 'spare', cluster, memberIn }",
         "permit: PLANTED ? { kind: 'confirmed-outage' } : { kind: 'spare', cluster, memberIn }",
       ],

@@ -56,7 +56,7 @@ export class Referee {
   judgeStart({ disk, settings, isRunning, name }: Machine): void {
     const { command, neighbour } = this.stage;
     const joins = isRunning && lastOf(disk!).index === 0 && settings.has(JOINS_THROUGH) && neighbour.leaders.length > 0;
-    // The commands for members have no override, and only warn.
+    // The commands for members look at the join settings only before their first step.
     const isBarred = idOf(command.words) === 'recover run' && this.couldSee(command);
     this.stage.check(() => demand(!joins || !isBarred, 'own-cluster', `${name} joins the neighbouring cluster`));
   }

@@ -120,6 +120,8 @@ export class Machine extends Site {
   block: readonly BlockedVoter[] = [];
   /** Whether its pod has the stop mark. */
   isFenced = false;
+  /** Whether its unit is kept from starting, because its member was taken out. */
+  isRetired = false;
   /** How many requests it is going to miss. */
   misses = 0;
   leader: Machine | null = null;
@@ -295,6 +297,7 @@ export class World {
 
   private whyNotStarting(machine: Machine): string | null {
     const { disk, isCut, settings } = machine;
+    if (machine.isRetired) return 'Assertion failed';
     if (disk?.damage != null) return 'panic: invalid database';
     if (this.flaw === 'does not start' && machine.installed === VERSIONS[this.product][1]) return 'panic: bad release';
     if (disk === null && settings.has(JOINS_EXISTING))

@@ -2,11 +2,12 @@ import { type PartialError, RefusedError } from '../../errors.ts';
 import type { ProcessEnd } from '../../model/process-end.ts';
 import { sleep } from '../../system/wait.ts';
 import { SERVICE_LIMITS, serviceFailure } from '../services/service-waits.ts';
-import type { Service } from '../services/service.ts';
+import type { Retirement, Service } from '../services/service.ts';
 import { EndedAtStartError, explainEnd, throwIfKilled } from '../services/start-failure.ts';
 import type { ContainerHost } from './container-host.ts';
 import { reasonOf } from './engine.ts';
 import { endOf, hasProcess, type Inspected, isStopped } from './inspected.ts';
+import { containerRetirement, endRetirement } from './retirement.ts';
 
 /** Podman shows a container as stopped for a moment between two restarts, and a stop has no effect then. */
 const STOP_ATTEMPTS = 5;
@@ -19,11 +20,13 @@ const STOP_MS = 5 * SERVICE_LIMITS.stopMs;
 export class ContainerService implements Service {
   readonly kind = 'container';
   readonly title: string;
+  readonly retirement: Retirement;
   /** Whether the engine was trying to run the server when it was stopped. */
   private wasRestarting = false;
 
   constructor(private readonly host: ContainerHost) {
     this.title = `the container ${host.containerName}`;
+    this.retirement = containerRetirement(host);
   }
 
   async isRunning(): Promise<boolean> {
@@ -51,6 +54,7 @@ export class ContainerService implements Service {
 
   async start(): Promise<void> {
     const before = await this.host.look();
+    await endRetirement(this.host, before);
     if (before.State.Status === 'running') return;
     // The engine waits up to a minute before its own next attempt.
     if (!isStopped(before)) await this.bringDown(before);

@@ -32,6 +32,8 @@ export interface Service {
   release?(): Promise<void>;
   /** Finds what would keep the server from being stopped and started, and what else a stop affects. It only reads. */
   forecast?(purpose?: 'upgrade'): Promise<Forecast>;
+  /** Absent if nothing is known that keeps a stopped server down for good. */
+  readonly retirement?: Retirement;
   /** The other services that were stopped with the server, and wait for its start. */
   listStopped?(): Promise<string[]>;
   /**
@@ -43,6 +45,14 @@ export interface Service {
   readLog(lines: number): Promise<string | null>;
 }
 
+/** Keeps a stopped server from starting, also after a reboot. The next `start` of its service takes that back. */
+export interface Retirement {
+  /** It only reads. */
+  isPossible(): Promise<boolean>;
+  /** Returns the command with which the operator takes it back on that machine, or null if a usual start does. */
+  apply(): Promise<string | null>;
+}
+
 /** Returns a service that does what `service` does, apart from `changes`. */
 export function extendService(service: Service, changes: Partial<Service>): Service {
   return {
@@ -50,6 +60,7 @@ export function extendService(service: Service, changes: Partial<Service>): Serv
     title: service.title,
     isRunning: () => service.isRunning(),
     ...(service.identify && { identify: service.identify.bind(service) }),
+    ...(service.retirement && { retirement: service.retirement }),
     stop: (onKill) => service.stop(onKill),
     kill: () => service.kill(),
     start: (onNotice) => service.start(onNotice),

@@ -1,12 +1,13 @@
 import path from 'node:path';
 import { PartialError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 import type { Host } from '../host.ts';
 import { findDataDir, listPods, parkedManifestPath, type PodIdentity, readPodIdentity } from './pod-manifest.ts';
 import { killProcesses } from '../processes.ts';
-import type { Service } from './service.ts';
+import type { Retirement, Service } from './service.ts';
 import { runTask } from '../task.ts';
 
 export interface StaticPodOptions {
@@ -56,6 +57,11 @@ interface PodState {
 class StaticPod implements Service {
   readonly kind = 'static-pod';
   readonly title: string;
+  /** A manifest stays parked across reboots. */
+  readonly retirement: Retirement = {
+    isPossible: async () => true,
+    apply: async () => `mv ${shellQuote(parkedManifestPath(this.manifestPath))} ${shellQuote(this.manifestPath)}`,
+  };
 
   constructor(
     private readonly host: Host,

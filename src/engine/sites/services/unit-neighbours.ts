@@ -10,8 +10,8 @@ import { POLLING } from './service-waits.ts';
 import { extendService, type Service } from './service.ts';
 import { runTask } from '../task.ts';
 
-/** The name of that drop-in. It says nothing about the server's settings. */
-export const STOP_DROP_IN = '00-raft-inspector-stopped.conf';
+/** That drop-in, and the one of a retired server. They say nothing about the server's settings. */
+export const HOLDING_DROP_INS = ['00-raft-inspector-stopped.conf', '00-raft-inspector-retired.conf'];
 
 /** How long units may wait for the server to report that it is ready. */
 const READY_MS = 10_000;
@@ -49,6 +49,10 @@ export function withUnitNeighbours(host: Host, unit: string, service: Service): 
             `Check later that it runs, with: systemctl status ${shellQuote(name)}`,
         );
       await run(`finish the start of ${unit}`, 'unit-forget');
+    },
+    retirement: {
+      isPossible: async () => (await run(`ask about the drop-ins of ${unit}`, 'unit-may-retire')) === 'yes\n',
+      apply: async () => `rm ${shellQuote((await run(`keep ${unit} from starting`, 'unit-retire')).trim())}`,
     },
     listStopped: async () => (await run(`ask systemd about ${unit}`, 'unit-recorded')).split('\n').slice(0, -1),
     async forecast() {

@@ -3,6 +3,9 @@ unit=$1
 
 # While the server is stopped, this drop-in lists the units that have to start with it, and keeps it down.
 drop_in=/run/systemd/system/$unit.d/00-raft-inspector-stopped.conf
+# The unit of a member that was taken out does not start while this drop-in exists.
+# shellcheck disable=SC2034 # Only some of the scripts that include this file use it.
+retired=/etc/systemd/system/$unit.d/00-raft-inspector-retired.conf
 # A link to the directory of the locks. The unit does not start while there is a lock behind this link.
 # shellcheck disable=SC2034 # Only some of the scripts that include this file use it.
 hold=/run/raft-inspector-holds/$unit

@@ -46,7 +46,7 @@ export interface HeldData {
 export async function forecastHosts(
   servers: ChangedServers,
   list: MemberList,
-  options: ForecastOptions,
+  options: ForecastOptions & { readonly overrides?: readonly string[] | undefined },
   hosts: readonly SeenHost[],
 ): Promise<Forecast> {
   const { server, leaving, member, isUnderWay } = servers;
@@ -57,14 +57,14 @@ export async function forecastHosts(
     const isReplaced = each === leaving || (each === server && servers.isInPlace);
     return { host: each.host.name, dataDir: each.data.dataDir, bytes, freeBytes, runsWithoutData, isReplaced };
   };
+  const isOverridden = options.overrides?.includes('joins-other-cluster') === true;
   const wanted = { id: member.id, name: member.name };
   const [joining, stopping, own, others, outside, older] = await Promise.all([
     forecastServer(server, isUnderWay ? 'restart' : 'join', options, { list, wanted }),
     leaving === null ? null : forecastLeaving(leaving),
     look(server),
     Promise.all(servers.members.map(look)),
-    // These commands have no override, so another cluster is a warning.
-    findOutsideJoins(server, { hosts: hosts.map((host) => host.server), list }, servers.access, { isOverridden: true }),
+    findOutsideJoins(server, { hosts: hosts.map((host) => host.server), list }, servers.access, { isOverridden }),
     forecastOlderProgram(
       server,
       list.members.map(({ version }) => version),
@@ -82,7 +82,7 @@ export async function forecastHosts(
 
 /** A server that runs on deleted or replaced files is stopped only if another voter has its own in place. */
 export async function forecastStops(
-  { server, leaving, isUnderWay }: ChangedServers,
+  { server, leaving, isUnderWay }: Pick<ChangedServers, 'server' | 'leaving' | 'isUnderWay'>,
   list: MemberList,
   seen: readonly SeenHost[],
 ): Promise<Partial<Forecast>> {
@@ -95,7 +95,7 @@ export async function forecastStops(
 }
 
 /** The old server is only stopped, so what would keep it from starting again does not matter. */
-async function forecastLeaving({ host, service, owner }: HostServer): Promise<Partial<Forecast>> {
+export async function forecastLeaving({ host, service, owner }: HostServer): Promise<Partial<Forecast>> {
   if (owner !== undefined) return { obstacles: [owner.refuse()] };
   if (service.kind === 'unknown') return { obstacles: [unknownServiceError(host, service.title)] };
   const { warnings = [] } = (await service.forecast?.()) ?? {};

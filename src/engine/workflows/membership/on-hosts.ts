@@ -9,9 +9,8 @@ import { DriftError, InspectorError, RefusedError, UsageError } from '../../erro
 import { unknownServiceError } from '../../sites/services/command-service.ts';
 import { measureData } from '../../sites/data.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { resultOrError, unlessFailed } from '../../live/failures.ts';
-import { type LiveMember, type MemberList, memberNamed, memberOf } from '../../live/member-list.ts';
-import { withConnection } from '../../live/with-connection.ts';
+import { resultOrError } from '../../live/failures.ts';
+import { type LiveMember, type MemberList, memberNamed } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { command } from '../../model/command.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -27,16 +26,9 @@ import { answersWithoutCase } from '../../operations/install/read-disk.ts';
 import type { BlockOptions } from '../../operations/rejoin/blocks.ts';
 import { forecastAdmission } from './admission.ts';
 import { type ChangedServers, forecastHosts, forecastStops } from './forecast-hosts.ts';
-import { moveLeaderAway } from '../../operations/members/move-leader.ts';
+import { newChangeId, servesOtherCluster, stopLeaving, stopsFirst, takeOut } from './leaving.ts';
 import type { MembershipPlan, MembershipRequest, PlannedStep } from '../../operations/members/plan.ts';
-import {
-  type MembershipReport,
-  runMembership,
-  type StepJournal,
-  type StepReport,
-  takeSteps,
-} from '../../operations/members/run.ts';
-import { NO_JOURNAL } from '../../operations/members/step-journal.ts';
+import { type MembershipReport, type StepJournal, type StepReport, takeSteps } from '../../operations/members/run.ts';
 import type { ForecastOptions } from '../../operations/rejoin/forecast.ts';
 
 const LIST_MS = 10_000;
@@ -208,15 +200,6 @@ async function refuseOtherServer(
     );
 }
 
-/** Whether a server that is no healthy member has a leader of its own, as after a forced start. */
-async function servesOtherCluster(host: SeenHost, list: MemberList, access: ClusterAccess): Promise<boolean> {
-  if (host.state?.state !== 'serving' || provenMember(list.members, host)?.healthy === true) return false;
-  if (host.state.isLeader) return true;
-  const asked = withConnection(access.open([host.server]), (cluster) => cluster.memberList({ timeoutMs: LIST_MS }));
-  const leader = (await unlessFailed(asked))?.leader;
-  return leader != null && leader !== list.leader;
-}
-
 function ambiguousServerError(reason: string): RefusedError {
   return new RefusedError(
     'ambiguous-server',
@@ -283,9 +266,8 @@ export async function runOnHosts(
   options: HostRunOptions,
 ): Promise<MembershipReport & { outcome: HostOutcome }> {
   const { server, leaving, member } = change;
-  const { gate } = options;
   await refuseOutdatedPlan(cluster, plan);
-  const changeId = `member-${new Date().toISOString().replaceAll(/\D/g, '').slice(0, 17)}`;
+  const changeId = newChangeId();
   const rejoin = new Rejoin({ server, address: member.address }, change.isUnderWay ? 'set-aside' : 'running', {
     ...options,
     access: change.access,
@@ -296,30 +278,13 @@ export async function runOnHosts(
   const given = new Map<string, string>();
 
   const remove = async (step: PlannedStep): Promise<void> => {
-    const memberIn = (list: MemberList) => memberOf(list, step.target);
-    const stop = async (): Promise<void> => {
-      if (leaving === null) return;
-      options.progress?.(`stopping ${leaving.product.title} on ${leaving.host.name}`);
-      await gate.stop({
-        name: leaving.host.name,
-        service: leaving.service,
-        permit: { kind: 'spare', cluster, memberIn },
-      });
-    };
-    // A server that gossips would join again. One of two voters is needed for its own removal.
-    const gossips = server.product.membership.beforeRemoval !== null;
-    const stopsFirst = gossips && plan.after.voters.length > 1;
-    if (gossips && leaving !== null) await moveLeaderAway(cluster, step.target, { ...options, ...REAL_CLOCK });
-    if (stopsFirst) await stop();
     const isHere = plan.members.some(({ id, addresses }) => id === step.target && addresses.includes(member.address));
-    if (isHere) await rejoin.setAside();
-    const controlsServer = isHere || leaving !== null;
-    const only = { ...options, journal: NO_JOURNAL, progress: () => undefined, controlsServer, ...REAL_CLOCK };
-    const { failure } = await runMembership(cluster, { ...plan, steps: [step] }, only);
-    if (failure === null) return stopsFirst ? undefined : stop();
-    // Its data is intact, and the majority may need it. If it was removed after all, it only joins again.
-    if (stopsFirst && leaving !== null) await unlessFailed(gate.start(leaving.host.name, leaving.service));
-    throw failure;
+    const { failure } = await takeOut(cluster, plan, step, leaving, {
+      ...options,
+      ...(isHere && { clearPlace: () => rejoin.setAside() }),
+    });
+    if (failure !== null) throw failure;
+    if (leaving !== null && !stopsFirst(leaving, plan)) await stopLeaving(cluster, step.target, leaving, options);
   };
   const join = async (step: PlannedStep): Promise<void> => {
     if (given.has(step.target)) return;

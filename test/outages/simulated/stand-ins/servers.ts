@@ -57,9 +57,14 @@ function serviceOn(world: World, host: Host): Service {
       if (await lookAt(host, ({ isRunning }) => isRunning)) return;
       await stepOn(host, 'start', (machine) => {
         machine.isFenced = false;
+        machine.isRetired = false;
         world.start(machine);
         stage().referee.judgeStart(machine);
       });
+    },
+    retirement: {
+      isPossible: () => lookAt(host, () => !world.inPods),
+      apply: () => stepOn(host, 'retire', (machine) => void (machine.isRetired = true)).then(() => null),
     },
     readLog: () => lookAt(host, ({ lastWords }) => lastWords),
   };

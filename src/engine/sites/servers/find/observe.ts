@@ -5,7 +5,7 @@ import { InspectorError, RefusedError } from '../../../errors.ts';
 import { type Host, HostError } from '../../host.ts';
 import type { HostProcess } from '../../processes.ts';
 import { runTask } from '../../task.ts';
-import { STOP_DROP_IN } from '../../services/unit-neighbours.ts';
+import { HOLDING_DROP_INS } from '../../services/unit-neighbours.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { fromLaunch, type ServerFacts, serverFacts, type ServerSettings } from '../../settings/read-settings.ts';
@@ -132,7 +132,10 @@ function notedOverrides({ facts, unit }: Candidate, { inventory }: Survey): read
 /** Returns the files of a server's settings that have changed since its process started. */
 async function findEditedFiles(server: Candidate, { startTicks }: HostProcess, files: HostFiles): Promise<string[]> {
   const { unit, launch, configurations } = server.read.origin;
-  const unitFiles = unit === null ? [] : [unit.file, ...unit.dropIns.filter((file) => !file.endsWith(STOP_DROP_IN))];
+  const unitFiles =
+    unit === null
+      ? []
+      : [unit.file, ...unit.dropIns.filter((file) => !HOLDING_DROP_INS.some((name) => file.endsWith(name)))];
   const named = unit?.values('EnvironmentFile').map((name) => expandSpecifiers(name.replace(/^-/, ''), unit)) ?? [];
   const places = [
     ...(launch?.environmentFiles ?? []).map(({ file }) => file),
