@@ -4,6 +4,7 @@ import { durationFlag, givenFlags, snapshotArg, textFlag } from '../../cli/flags
 import { unreadLines, verifyScreen } from '../../cli/render/snapshots.ts';
 import { UNCONFIRMED } from '../../engine/disk/snapshots/check-list.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
+import type { Finding } from '../../engine/model/finding.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/sites/paths/open.ts';
 import { SNAPSHOT_FORMATS } from '../../engine/products/index.ts';
@@ -97,10 +98,7 @@ encryption key is missing, if no majority confirmed it, or if only the time of i
     if (reports.some((report) => report.verdict === 'bad')) exits.push(EXIT.findings);
     if (findings.some(({ rule }) => rule === UNREACHED)) exits.push(EXIT.unreachable);
     if (tooOld) exits.push(EXIT['objective-missed']);
-    const notes = findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message);
-    notes.push(...new Set(findings.flatMap(({ rule, fix }) => (SHOWN_FIXES.includes(rule) ? [fix] : []))));
-    if (isAgeUnproven && flags['max-age'] !== undefined && findings.some(({ rule }) => rule === AGE_UNKNOWN))
-      notes.push('If the file was never copied, and you trust its time, add --no-require-recorded-age');
+    const notes = listNotes(findings, isAgeUnproven && flags['max-age'] !== undefined);
     const good = reports.find((report) => report.verdict === 'verified');
     const given = givenFlags(encryptionFlags, flags);
     const next: Command[] =
@@ -120,6 +118,15 @@ encryption key is missing, if no majority confirmed it, or if only the time of i
       screen: (style) => [...unreadLines(findings, style), ...verifyScreen(reports, notes, style)],
     };
   }
+}
+
+function listNotes(findings: readonly Finding[], missesLimit: boolean): string[] {
+  const mayTrustFile = missesLimit && findings.some(({ rule }) => rule === AGE_UNKNOWN);
+  return [
+    ...findings.filter(({ rule }) => NOTES.includes(rule)).map(({ message }) => message),
+    ...new Set(findings.flatMap(({ rule, fix }) => (SHOWN_FIXES.includes(rule) ? [fix] : []))),
+    ...(mayTrustFile ? ['If the file was never copied, and you trust its time, add --no-require-recorded-age'] : []),
+  ];
 }
 
 /** @throws {InspectorError} If the member cannot be read, because there is then nothing to compare with. */

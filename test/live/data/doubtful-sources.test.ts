@@ -67,6 +67,6 @@ describe('live: sources that may not belong together', function () {
     assert.equal(error?.rule, 'history-unproven');
     tool(wordsOf(next[0]), 3);
     assert.match(tool(wordsOf(next[1])).next[0]!, /--override history-unproven .*--confirm/);
-    tool(['inspect', 'history', night, member]);
+    tool(['inspect', 'history', night, member, '--prefix', 'app/']);
   });
 });

@@ -182,7 +182,7 @@ function parseListing(data: HostData, text: string): Listing {
     }),
     user: pid === undefined ? null : { pid, program, file },
     freeBytes: product(all('room')[0]),
-    hasRoomBeside: all('beside').length > 0 && !mounts.includes(reals[0]?.[0] ?? data.dataDir),
+    hasRoomBeside: all('beside').length > 0 && !directories.slice(0, 1).some(({ real }) => mounts.includes(real)),
     owner: owner === null ? null : `${owner[1]}:${owner[2] ?? owner[1]}`,
     hasher: all('hasher').length > 0 && crypto.getHashes().includes(BLAKE2.algorithm) ? BLAKE2 : SHA256,
     isCompressed: data.prefersCompression === true && all('gzip').length > 0,

@@ -52,19 +52,12 @@ const NOSPACE_CLEARED =
  * @param from Where the image can be read.
  * @throws {UsageError} For an address that is not a peer URL. @throws {RefusedError} When the revision cannot be raised.
  */
-export function etcdRecipe(
-  snapshot: SnapshotFileReport,
-  { into, name = 'default', addresses, bumpRevision, revisions, now, act, newLogin }: RestoreRequest,
-  from: string,
-): Recipe<RestoredEtcd> {
+export function etcdRecipe(snapshot: SnapshotFileReport, request: RestoreRequest, from: string): Recipe<RestoredEtcd> {
+  const { into, name = 'default', addresses, now, act, newLogin } = request;
   const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
   for (const peerUrl of peerUrls) checkPeerUrl(peerUrl);
   const { members, alarms, isKubernetes } = readImage(from);
-  const isRaised = bumpRevision === null ? isKubernetes || revisions?.replacesCluster === true : bumpRevision !== 0;
-  const facts = { known: revisions?.known ?? [], nowMs: now.getTime(), by: bumpRevision };
-  const revision = isRaised
-    ? chooseRevision({ ...facts, own: requireRevision(snapshot.state?.revision ?? null) })
-    : null;
+  const revision = planRevision(snapshot, request, isKubernetes);
   // NOSPACE describes the old cluster's quota, and comes back by itself. Other alarms may describe this very data.
   const keptAlarms = alarms.filter(({ alarm }) => alarm !== 'NOSPACE');
   const identity = { name, peerUrls, token: `restored-${now.toISOString()}`, revision, alarms: keptAlarms };
@@ -94,6 +87,18 @@ export function etcdRecipe(
       buildEtcd(from, snapshot, identity, directory, newLogin === undefined ? [] : passwordEdits(from, newLogin)),
     check: (directory, restored) => checkRestored(directory, from, snapshot, restored, revision),
   };
+}
+
+/** Null if the revision stays. */
+function planRevision(
+  { state }: SnapshotFileReport,
+  { bumpRevision: by, revisions, now }: RestoreRequest,
+  isKubernetes: boolean,
+): number | null {
+  const { replacesCluster = false, known = [] } = revisions ?? {};
+  const isRaised = by === null ? isKubernetes || replacesCluster : by !== 0;
+  if (!isRaised) return null;
+  return chooseRevision({ own: requireRevision(state?.revision ?? null), known, nowMs: now.getTime(), by });
 }
 
 function checkPeerUrl(peerUrl: string): void {

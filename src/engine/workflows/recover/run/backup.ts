@@ -128,17 +128,22 @@ async function planLongestReplay(
     const reason = `the log cannot be replayed on the snapshot: ${describeObstacle(error)}`;
     if (!isNeeded) return { risk: asSentence(reason, []) };
     const rule = error instanceof RefusedError ? error.rule : 'hosts-disagree';
-    const ways = [
-      rule === 'no-server' ? 'Name the server program with --binary' : 'Use a later backup of this cluster',
-      rule === 'forced-recovery' && 'If the revision was not raised, add --override forced-recovery',
-      DOUBTS.some((each) => each === rule) &&
-        `If you are sure that the log continues the snapshot, add --override ${rule}`,
-      rival !== null && `To recover from ${rival} alone, add --keep ${rival}`,
-      members.length > 0 &&
-        `To give up the logs of the hosts, add --replace ${names(disks.map(({ host }) => host)).join(',')}`,
-    ];
-    return { refusal: new RefusedError(rule, reason, ways.filter(Boolean).join('. '), { cause: error }) };
+    const ways = describeWaysOn(rule, rival, members.length > 0 ? names(disks.map(({ host }) => host)) : []);
+    return { refusal: new RefusedError(rule, reason, ways, { cause: error }) };
   }
+}
+
+/** @param hosts The hosts whose logs could be given up. */
+function describeWaysOn(rule: string, rival: string | null, hosts: readonly string[]): string {
+  const ways = [
+    rule === 'no-server' ? 'Name the server program with --binary' : 'Use a later backup of this cluster',
+    rule === 'forced-recovery' && 'If the revision was not raised, add --override forced-recovery',
+    DOUBTS.some((each) => each === rule) &&
+      `If you are sure that the log continues the snapshot, add --override ${rule}`,
+    rival !== null && `To recover from ${rival} alone, add --keep ${rival}`,
+    hosts.length > 0 && `To give up the logs of the hosts, add --replace ${hosts.join(',')}`,
+  ];
+  return ways.filter(Boolean).join('. ');
 }
 
 /** A login is left out, because the run checks it and says what it has found. */
