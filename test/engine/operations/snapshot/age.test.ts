@@ -127,6 +127,13 @@ describe('a snapshot that no majority has confirmed', () => {
       }
     });
 
+  it('is recognised in the stored samples, also when it is compressed', async () => {
+    for (const name of ['etcd', 'native']) {
+      const { report } = await verifyOne(`fixtures/unconfirmed/${name}.snap.gz`, {});
+      assert.deepEqual([report.verdict, report.isUnconfirmed], ['verified', true], name);
+    }
+  });
+
   it('does not hide that the good backups beside it are too old, and no longer counts after a later one', async () => {
     await save(etcd(), '1.snap', { isCurrent: true });
     await save(etcd(), '2.snap', { isCurrent: false });
