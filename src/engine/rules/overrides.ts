@@ -43,6 +43,7 @@ export const OVERRIDES = {
     'original-serves',
     'other-cluster',
     'joins-other-cluster',
+    'source-unproven',
   ],
   'drill run': [
     'cut-unproven',
