@@ -65,6 +65,7 @@ export async function saveToRepository(
   // The catalog comes first, so a cluster that continues it cannot seem to be behind it.
   const catalog = await readCatalog(store);
   const recipients = chooseRecipients(catalog, options.recipients);
+  const isPlainByChoice = recipients.length === 0 && wasDecided(catalog, options);
   const encrypt = await encryptTo(recipients);
   const isGuarded = !options.overrides.includes('other-cluster');
   const isShipper = options.compareWithMember !== undefined;
@@ -104,7 +105,7 @@ export async function saveToRepository(
         options.progress?.(bytes, taken.bytes, object),
       )),
       recipients,
-      ...(recipients.length === 0 && isPlainByChoice(catalog, options) && { isPlainByChoice: true }),
+      ...(isPlainByChoice && { isPlainByChoice: true }),
       takenAt: new Date(taken.takenAtMs).toISOString(),
       ...facts,
       fork: taken.report.fork,
@@ -158,7 +159,7 @@ function describeCluster(
   };
 }
 
-function isPlainByChoice({ backups }: Catalog, { recipients }: SaveOptions): boolean {
+function wasDecided({ backups }: Catalog, { recipients }: SaveOptions): boolean {
   return recipients !== undefined || backups.some(({ record }) => record.isPlainByChoice === true);
 }
 

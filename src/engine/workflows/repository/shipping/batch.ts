@@ -75,11 +75,15 @@ async function readOnce(
       bytes += entry.data.length;
       needsSnapshot = rules.needsSnapshot(entry);
       if (rules.isUndecodable(entry)) undecodable = entry.index;
-      omitted = addOmitted(omitted, rules.findOmittedWrite?.(entry));
+      omitted = addOmitted(omitted, findOmitted(rules, entry));
     }
   }
   if (!isProven) return 'waiting';
   return isDiverged ? 'diverged' : toBatch(encoded, { needsSnapshot, undecodable, omitted });
+}
+
+function findOmitted(rules: ReplayRules, entry: ReplicatedEntry): OmittedWrite | null {
+  return rules.findOmittedWrite?.(entry) ?? null;
 }
 
 /** A hidden write counts most, because nothing else shows it. */
