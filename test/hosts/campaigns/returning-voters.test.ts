@@ -223,7 +223,7 @@ describe('old voters of Vault that return during the run', function () {
 describe('the block of a recovered Consul', function () {
   this.timeout(900_000);
   this.bail(true);
-  const getBed = useBed({ product: 'consul' });
+  const getBed = useBed({ product: 'consul', spares: 1 });
   const OWN_RULE = 'priority 8 unreachable to 10.77.0.99';
 
   it('is set again by the command of doctor after a reload of the firewall', async () => {
@@ -252,6 +252,18 @@ describe('the block of a recovered Consul', function () {
     assert.deepEqual((await bed.root(3, 'ip rule')).match(/[\d.]+(?= unreachable)/g), ['10.77.0.99']);
     await bed.waitHealthy([1, 3]);
     assert.deepEqual(await bed.readAll(1), keys);
+  });
+
+  it('lets a member join while the old majority serves at the addresses of its retry_join', async () => {
+    const bed = getBed();
+    await bed.reset();
+    const cluster = new NewCluster(bed, [3]);
+    await cluster.rebuild('recover');
+    await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
+    await bed.put('old', 'the old cluster serves', 1);
+    cluster.hosts.push(4);
+    await runNext(bed, ['member', 'add', bed.name(4), ...bed.hostFlags(cluster.hosts)]);
+    await cluster.assertUndisturbed('later');
   });
 
   it('is lifted by recover undo, so that the old cluster gets its member back', async () => {

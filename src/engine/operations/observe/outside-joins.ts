@@ -6,6 +6,7 @@ import type { MemberList } from '../../live/member-list.ts';
 import { probeHttp } from '../../live/probes.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../model/forecast.ts';
 import { readNetwork } from '../../sites/addresses.ts';
+import { readBlock } from '../../sites/block/host-block.ts';
 import type { Reach } from '../../sites/host.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
@@ -73,13 +74,22 @@ export async function findOutsideJoins(
       ? { own: named, outside: [] }
       : await resolveTargets(server, addressed, { named, hosts: cluster.hosts, ways });
   const ask = askFrom(server, ways, access);
-  const asked = outside.filter(({ address }) => !leadsTo(settled, address));
+  const unsettled = outside.filter(({ address }) => !leadsTo(settled, address));
+  const blocked = ways.isGossip && unsettled.length > 0 ? await listBlocked(cluster.hosts, ports) : [];
+  const asked = unsettled.filter(({ address }) => !leadsTo(blocked, address));
   const answers = [
     ...(await Promise.all(asked.map(async (target) => ({ ...target, answer: await ask(target) })))),
     ...open.flatMap((target) => (target.address === null ? { ...target, answer: UNCHECKED } : [])),
   ];
   const facts = { host: server.host.name, isGossip: ways.isGossip, isListed: list !== undefined };
   return judgeOutsideJoins({ ...facts, isRebuilt, isOverridden, own, recorded, answers });
+}
+
+/** Every server gets the members' block before it starts, and cannot gossip with these. */
+async function listBlocked(hosts: readonly HostServer[], ports: readonly number[]): Promise<ServerPlace[]> {
+  const blocks = await Promise.all(hosts.map((server) => unlessFailed(readBlock(server))));
+  const voters = blocks.flatMap((block) => (block?.state === 'stands' ? block.voters : []));
+  return voters.filter(({ isBlocked }) => isBlocked).map(({ name, ip }) => ({ names: [name, ip], ports }));
 }
 
 const UNCHECKED: OutsideAnswer = { kind: 'unchecked' };
