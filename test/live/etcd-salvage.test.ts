@@ -337,7 +337,8 @@ describe('live: the salvage of the only etcd member, whose first log entries are
       '--endpoint',
       server?.clientUrl ?? '',
     ];
-    const restored = tool(...words, '--execute');
+    const { clusterId } = runJson<{ clusterId: string }>(words, { cwd: root }).envelope.data;
+    const restored = tool(...words, '--execute', '--confirm', clusterId);
     assert.equal(restored.code, 0, restored.stdout);
     assert.deepEqual(await readKeys(), new Map([...written].filter(([key]) => key.startsWith('/middle/'))));
   });

@@ -7,6 +7,9 @@ export const DEFAULT_BUMP = 1_000_000_000;
 /** The floor grows faster than any etcd can write, and stays below `MAX_START` until after the year 4000. */
 const FLOOR_PER_SECOND = 100_000;
 
+/** A recovery that is left to choose raises the revision by at least this much. */
+export const LEAST_BUMP = FLOOR_PER_SECOND;
+
 /** etcd's revisions have 64 bits. This limit leaves room for centuries of writes while JavaScript numbers stay exact. */
 const MAX_START = 8e15;
 
@@ -36,7 +39,7 @@ export function chooseRevision({ own, known, nowMs, by }: RevisionFacts): number
     own,
   );
   const floor = Math.floor(nowMs * (FLOOR_PER_SECOND / 1000));
-  if (by === null && floor >= highest + FLOOR_PER_SECOND && floor <= MAX_START) return floor;
+  if (by === null && floor >= highest + LEAST_BUMP && floor <= MAX_START) return floor;
   const amount = by ?? DEFAULT_BUMP;
   const revision = by !== null && own + by > highest ? own + by : highest + amount;
   if (amount < 1 || !Number.isSafeInteger(revision))

@@ -1,4 +1,5 @@
 import { InspectorError } from '../../../errors.ts';
+import { LEAST_BUMP } from '../../../model/revision.ts';
 import type { LiveCluster, DrillKeyStore } from '../../../live/cluster.ts';
 import type { KvRead } from '../../../model/kv.ts';
 import { type KvPort, parseMarks, type ProbePort } from '../traffic.ts';
@@ -85,8 +86,10 @@ export class StagingKeys {
           const { found } = await withRetries(() => this.get(mark, CALL_MS));
           if (found === null) return;
           const marks = parseMarks(found.value);
-          // A revision later than the acknowledged one means that the write took effect again.
-          state.set(key, revision > 0 && found.revision > revision ? [...marks, ...marks] : marks);
+          // A revision later than the acknowledged one means that the write took effect again. But if it was only in
+          // the log when a recovery raised the revision, its own is raised too.
+          const later = revision > 0 ? found.revision - revision : 0;
+          state.set(key, later > 0 && later < LEAST_BUMP ? [...marks, ...marks] : marks);
         });
         return state;
       },

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { LiveCluster } from '../../../../../src/engine/live/cluster.ts';
 import { UnreachableError } from '../../../../../src/engine/errors.ts';
+import { chooseRevision } from '../../../../../src/engine/model/revision.ts';
 import { probePort, removeKeys, StagingKeys } from '../../../../../src/engine/workflows/drill/staging/staging-keys.ts';
 import { FakeCluster, listOf, member } from '../../../../helpers/fake-live-cluster.ts';
 
@@ -64,6 +65,14 @@ describe('drill: keys in a running cluster', () => {
     await cluster.kv().put(Buffer.from('mine/1'), Buffer.from('1...;'), { timeoutMs: 1 });
     cluster.held.delete('mine/2');
     assert.deepEqual([...(await port.readAll(1000))], [['drill/0/1', ['1', '1']]]);
+  });
+
+  it('one whose revision a recovery has raised counts once', async () => {
+    const cluster = new Keys(new Map());
+    const port = new StagingKeys([cluster], { noteKeys: () => undefined }, of).port();
+    await write(port, 1);
+    cluster.held.get('mine/1')!.revision = chooseRevision({ own: 0, known: [], nowMs: Date.now(), by: null }) + 1;
+    assert.deepEqual([...(await port.readAll(1000))], [['drill/0/1', ['1']]]);
   });
 
   it('a client goes on at another member when its own is gone', async () => {
