@@ -151,8 +151,8 @@ describe('recover run from a source of Consul whose large snapshot is damaged', 
     const failed = await previewAndExecute(bed, 'recover');
     const last = failed.data.events.at(-1);
     assert.deepEqual([last?.step, last?.status], ['take-back', 'done'], failed.said);
-    const done = await bed.laptop(failed.next.at(-1)!);
-    assert.equal(done.code, 0, done.stdout + done.stderr);
-    assert.equal((await bed.readAll(1))['limit'], 'LIMIT=1000');
+    const judged = await bed.laptop(failed.next.at(-1)!);
+    assert.equal(judged.code, 9, judged.stdout + judged.stderr);
+    assert.match(judged.stdout + judged.stderr, /consul-3 +stopped, data damaged/);
   });
 });
