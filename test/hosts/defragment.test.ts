@@ -17,10 +17,10 @@ describe('doctor --execute on etcd hosts with small disks', function () {
       await bed().restart(n);
       await bed().waitHealthy();
     }
-    await bed().laptop('head -c 700000 /dev/urandom | base64 >value');
-    while ((await etcdctl('put large <value')).code === 0);
+    const put = `etcdctl --endpoints ${bed().endpoint(1)} put large <value`;
+    await bed().laptop(`head -c 90000 /dev/urandom | base64 >value; while ${put}; do :; done`);
 
-    await resize(5e6);
+    await resize(12e6);
     const seen = await bed().cli(['doctor', ...hosts]);
     assert.match(seen.stdout, /FAIL +defragment-room +the disk of etcd-2 has/);
     assert.doesNotMatch(seen.stdout + seen.stderr, /--execute/);
