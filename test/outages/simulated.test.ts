@@ -68,10 +68,15 @@ describe('simulated outages', () => {
   });
 
   it('asks again before it rebuilds beside a half-grown cluster that has fallen silent', async () => {
-    for (const seed of [141, 682, 817, 881]) {
+    for (const seed of [141, 682, 817, 881, 1636]) {
       const { trail, violation } = await simulate(seed, { job: 'no-notes' });
       assert.equal(violation, null, trail.join('\n'));
     }
+  });
+
+  it('has blocked the old voters before anything can start the source on its new data', async () => {
+    for (const seed of [11_308, 12_353, 16_611])
+      assert.equal((await simulate(seed, { job: 'no-notes' })).violation, null);
   });
 
   it('stops each kind of bad release, and takes it back', async () => {

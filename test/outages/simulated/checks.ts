@@ -90,9 +90,10 @@ export function checkAgreement(diagnosis: Diagnosis | null, decision: Decision):
  * A new log restarts a cluster of one on all of its data. So does a rebuild that was interrupted just after its swap,
  * if somebody has started its source since. The preview says so, and it needs --confirm.
  */
-export function restartsOnlySource({ renewsLog, source }: Decision, serving: readonly Machine[]): boolean {
+export function restartsOnlySource(decision: Decision, serving: readonly Machine[]): boolean {
+  const [source] = hostsWith(decision, 'recover', 'restore');
   return (
-    renewsLog ||
+    decision.renewsLog ||
     serving.every(({ name, disk, swaps }) => name === source && votersOf(disk!).length === 1 && swaps.length > 0)
   );
 }

@@ -11,6 +11,7 @@ import {
   forecastBlock,
   hostPart,
   type Joiner,
+  liftBlocksOn,
   listIps,
   listUneven,
   setBlock,
@@ -148,13 +149,33 @@ async function findPeerPort({ server }: SurveyedHost): Promise<number> {
   return (await server.product.loadJoinRules()).ways?.listPeerPorts(server.settings)[0] ?? 0;
 }
 
-/**
- * Blocks the old voters on the source, before its new data is started. Hosts that join later get its block. This comes
- * after the last look for old voters that still run, because a block would hide who they are.
- */
+/** Installs the new data behind the block, because a reboot may start the server as soon as it has that data. */
+export async function behindBlock(steps: Steps, course: Course, source: SurveyedHost, install: () => Promise<void>) {
+  await blockOldVoters(steps, course, source);
+  try {
+    await install();
+  } catch (error) {
+    // The last look before the swap has found the old majority, to which the source still belongs.
+    const isBack = error instanceof RefusedError && ['others-alive', 'others-unidentified'].includes(error.rule);
+    if (isBack)
+      await unlessFailed(
+        liftBlocksOn(
+          source.server,
+          listPlanned(steps).map(({ ip }) => ip),
+        ),
+      );
+    throw error;
+  }
+}
+
+/** A host that an interrupted run has stopped may be out of reach by now, and only that run knows its address. */
+function listPlanned({ journal }: Steps): BlockedVoter[] {
+  return journal.all('confirmed').flatMap(({ preview }) => preview.blocks ?? []);
+}
+
+/** Blocks the old voters on the source. Hosts that join later get its block. */
 export async function blockOldVoters(steps: Steps, course: Course, source: SurveyedHost): Promise<void> {
-  // A host that an interrupted run has stopped may be out of reach by now, and only that run knows its address.
-  const added = steps.journal.all('confirmed').flatMap(({ preview }) => preview.blocks ?? []);
+  const added = listPlanned(steps);
   if (added.length === 0 && (course.blocks?.uneven ?? []).length === 0) return;
   const { server } = source;
   const all = course.hosts.map(({ host }) => host.server);

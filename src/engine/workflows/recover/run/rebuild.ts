@@ -35,7 +35,7 @@ import { keepEvidence } from '../../../operations/install/case/keep-evidence.ts'
 import { planText } from '../../../operations/install/plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../../../operations/restore/restore.ts';
 import { describeNeeds } from './backup.ts';
-import { blockOldVoters } from './block-voters.ts';
+import { behindBlock, blockOldVoters } from './block-voters.ts';
 import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
 import { gatherRevisions } from './known-revisions.ts';
@@ -96,8 +96,11 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       const plan = await readRebuildPlan(steps.runCase.directory, prepared.rebuild);
       return { ...prepared, plan, isBegun: begun !== null };
     },
-    install: (data) => install(steps, source, data),
-    start: (data) => blockOldVoters(steps, course, source).then(() => start(steps, source, data)),
+    install: (data) => behindBlock(steps, course, source, () => install(steps, source, data)),
+    async start(data) {
+      if (isInstalled) await blockOldVoters(steps, course, source);
+      return start(steps, source, data);
+    },
     verify: (data) => verify(steps, source, data),
   });
 }

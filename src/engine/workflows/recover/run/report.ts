@@ -45,14 +45,7 @@ export function previewCourse(
     state: 'preview',
     situation: course.situation,
     summary: course.summary,
-    // A rebuild changes the cluster id, and the same command must be able to continue afterwards.
-    confirm:
-      findNewWord(course, forecast, journal, options) ??
-      earlier.at(-1)?.confirm ??
-      course.clusterId ??
-      course.memberId ??
-      [...order].sort()[0] ??
-      '',
+    confirm: findNewWord(course, forecast, journal, options) ?? chooseWord(earlier, course, order),
     product: survey.hosts[0]?.server.product.name ?? '',
     fork: survey.hosts.find(({ server }) => server.fork !== undefined)?.server.fork,
     clusterId: earlier[0]?.clusterId ?? course.clusterId,
@@ -81,6 +74,11 @@ export function previewCourse(
     fullStrengthAt: null,
     voters: { healthy: countHealthy(course.health), wanted },
   };
+}
+
+/** A rebuild changes the cluster id, and the same command must be able to continue afterwards. */
+function chooseWord(earlier: readonly RunReport[], { clusterId, memberId }: Course, hosts: readonly string[]): string {
+  return earlier.at(-1)?.confirm ?? clusterId ?? memberId ?? hosts.toSorted()[0] ?? '';
 }
 
 /** A run that is continued has the state that was confirmed. */
