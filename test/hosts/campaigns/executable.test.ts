@@ -126,6 +126,7 @@ describe('the executable on a laptop without Node, and hosts whose sudo wants a 
   });
 
   it('protects', async () => {
+    await bed.client(['sh', '-c', findCommand(GUIDE.readme, /^age-keygen/).line]);
     const line = `exec ${inReadme('snapshot follow')} --sudo-password-file ${quote(PASSWORD_FILE)}`;
     const shipper = bed.spawnOnLaptop(['sh', '-c', line], { credentials: false, env: BUCKET });
     try {
@@ -169,7 +170,7 @@ describe('the executable on a laptop without Node, and hosts whose sudo wants a 
   it('upgrades', async () => {
     const version = await versionIn(bed, 'new');
     const line = inReadme('upgrade run').replace(/--to \S+/, `--to ${version}`);
-    await previewAndExecute(line.replace(/--soak \S+/, '--soak 3s'), /the last member\?/);
+    await previewAndExecute(`${line} --soak 3s`, /the last member\?/);
     await bed.waitHealthy();
     for (const n of bed.members) {
       const status = await bed.client(['etcdctl', '--endpoints', bed.endpoint(n), 'endpoint', 'status']);
