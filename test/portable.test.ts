@@ -21,7 +21,7 @@ const LINUX_ONLY: Readonly<Record<string, RegExp>> = {
   "a directory of Linux's kernel": new RegExp(`${READS}/(?:proc|sys|dev/shm)\\b`),
   'a loopback address that macOS lacks': /\.listen\([^)]*'127\.(?!0\.0\.1')/,
   'the scripts for hosts, run on this machine':
-    /\b(?:localHost|configuredHosts|programLoaded|examineHost)\(|\b(?:LOCAL_HOST|SHELL_PLATFORM)\b|\/host-data\.ts'/,
+    /\b(?:localHost|configuredHosts|programLoaded|examineHost)\(|\b(?:LOCAL_HOST|SHELL_PLATFORM)\b|\/(?:host-data|helpers\/partial-copy)\.ts'/,
 };
 
 /** No skip excuses this, because the result would depend on what is installed. */
@@ -31,7 +31,7 @@ const SKIPS = /\b(?:skipUnlessLinux|onlyOnLinux|programMissing|isolationMissing|
 
 /** Helpers that only work on Linux. A test that uses one is found by the last pattern above. */
 const LINUX_HELPERS =
-  /^test\/(?:hosts\/|helpers\/(?:local-host|configured-host|shell-platform|program-loaded|host-data)\.ts)/;
+  /^test\/(?:hosts\/|helpers\/(?:local-host|configured-host|shell-platform|program-loaded|host-data|partial-copy)\.ts)/;
 
 const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), 'utf8');
 

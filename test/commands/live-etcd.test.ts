@@ -70,7 +70,7 @@ describe('live commands on an etcd cluster', function () {
     const none = json(['snapshot', 'save', ...at]);
     assert.deepEqual(
       [none.exit.code, none.error?.hint],
-      [2, 'Name a new one: raft-inspector snapshot save -o backup.snap'],
+      [2, `Name a new one: raft-inspector snapshot save -o backup.snap ${at.join(' ')}`],
     );
     const file = path.join(servers.root, 'saved.db');
     const saved = json(['snapshot', 'save', '-o', file, ...at]);

@@ -167,7 +167,7 @@ export interface RunReport {
   readonly risks: readonly string[];
   /** `warning` is the part of `risks` that is about them. The reports of older releases lack the optional fields. */
   readonly oldVoters?: (OldVoters & { readonly warning: readonly string[]; readonly mayBePods?: true }) | null;
-  /** The old voters that the members of a rebuilt cluster block or remember. Absent if there are none. */
+  /** The old voters that this run adds to those which the members block or remember. */
   readonly blocks?: readonly BlockedVoter[];
   /** The hosts of members on which the run corrects the block of old voters. Absent if there are none. */
   readonly unevenBlocks?: readonly string[];

@@ -5,9 +5,11 @@ import path from 'node:path';
 import { waitUntil } from '../../../src/engine/system/wait.ts';
 import { ROOT } from '../../helpers/cli.ts';
 import { writeFiles } from '../../helpers/host-data.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('directories with stored values', function () {
+  onlyOnLinux(HOST_SCRIPTS);
   this.timeout(60_000);
 
   it('are removed after their process is killed, and nothing beside them', async () => {

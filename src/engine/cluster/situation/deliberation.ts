@@ -125,7 +125,10 @@ export class Deliberation {
   act(host: HostFacts, action: HostDecision['action']): HostDecision {
     const move = this.moves.get(host);
     const relation = this.relations.get(host);
-    const found = describeHost(host, this.disks.get(host), relation);
+    const { rebuild } = this.facts.run;
+    // Until the server has started on it, the new data of some products looks like an unfinished recovery.
+    const isRebuilt = rebuild?.host === host.name && rebuild.stage === 'rebuilt' && !host.isRunning;
+    const found = isRebuilt ? 'stopped, rebuilt' : describeHost(host, this.disks.get(host), relation);
     return { host: host.name, action, found, ...(move && { move }), ...(relation && { relation }) };
   }
 

@@ -19,10 +19,16 @@ export class SilentMajorityError extends RefusedError {
   }
 }
 
-/** A voter by its name, with its machine if that has another. */
-export function showOldVoter({ id, name, addresses }: OldVoter): string {
-  const machines = [...new Set(addresses.map(hostOf))].filter((host) => host !== '');
-  const label = name ?? id;
+const machinesOf = ({ addresses }: OldVoter): string[] =>
+  [...new Set(addresses.map(hostOf))].filter((host) => host !== '');
+
+/** An operator can look a machine up by its name or its address, and not by the id of its server. */
+export function labelOf(voter: OldVoter): string {
+  return voter.name ?? machinesOf(voter)[0] ?? voter.id;
+}
+
+export function showOldVoter(voter: OldVoter): string {
+  const [label, machines] = [labelOf(voter), machinesOf(voter)];
   return machines.length === 0 || machines.includes(label) ? label : `${label} (${machines.join(', ')})`;
 }
 
@@ -35,11 +41,13 @@ export function refuseSilentMajority(notes: Deliberation, decision: Decision): R
   if (silent === null) return null;
   const machines = showList(silent.machines);
   const [are, they] = silent.machines.length === 1 ? ['is', 'it'] : ['are', 'they'];
+  const others = notes.facts.missing.map(({ host }) => host).filter((host) => !machines.includes(host));
+  const unnamed = others.length === 0 ? '' : `. There is no answer from ${showList(others, 'or')}`;
   const share = silent.voters === 1 ? 'the only old voter' : `a majority of the ${silent.voters} old voters`;
   const heard = notes.heardVoters.length === 0 ? '' : `. A server still answers for ${showList(notes.heardVoters)}`;
   return new SilentMajorityError(
     silent.machines,
-    `${machines} ${are} ${share}, and may still serve behind a broken network${heard}`,
+    `${machines} ${are} ${share}, and may still serve behind a broken network${unnamed}${heard}`,
     `A second cluster would split the writes of the clients. Check at your provider, hypervisor or power supply that ${they} ${are} ` +
       'off or fenced, and will stay so until the data is set aside. Then attest that: add --override nodes-unreachable',
   );

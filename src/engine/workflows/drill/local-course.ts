@@ -48,7 +48,13 @@ export async function chooseLocalCourse(stage: Stage, disks: RankedDisk[], state
     missing: [],
     backup: null,
     run: NO_RUN,
-    flags: { keep: null, replace: [], selfAddress: stated.selfAddress ?? null, overrides: stated.overrides ?? [] },
+    flags: {
+      keep: null,
+      replace: [],
+      selfAddress: stated.selfAddress ?? null,
+      overrides: stated.overrides ?? [],
+      isCutOff: true,
+    },
   };
   const answers = new LocalAnswers(stage, disks, stated);
   const { decision, forecast } = await decideWith(decideCourse, facts, answers);

@@ -11,6 +11,7 @@ import { layLoggedMember, type MadePut, noisePut, overwriteIn } from '../../../h
 import { dataOn, metered } from '../../../helpers/host-data.ts';
 import { localHost } from '../../../helpers/local-host.ts';
 import { copyWithoutReserve, SMALL_LIMITS } from '../../../helpers/partial-copy.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { layVaultDisk, sealedValue } from '../../../helpers/vault-disks.ts';
 
@@ -23,6 +24,7 @@ const put = (key: string, text: string, more: Partial<MadePut> = {}): MadePut =>
 });
 
 describe('the comparison of stored values with the log, over a link', function () {
+  onlyOnLinux(HOST_SCRIPTS);
   this.timeout(60_000);
   let root = '';
   beforeEach(() => void (root = temporaryDirectory('raft-inspector-values-')));

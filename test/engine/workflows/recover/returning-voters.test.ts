@@ -7,7 +7,11 @@ import {
 } from '../../../../src/engine/workflows/recover/run/returning-voters.ts';
 
 function advise(addresses: readonly string[], more: Partial<ReturningVotersFacts> = {}, blocked = 0): string[] {
-  const voters = addresses.map((address, index) => ({ id: `id-${index + 1}`, name: null, addresses: [address] }));
+  const voters = addresses.map((address, index) => ({
+    id: `id-${index + 1}`,
+    name: `id-${index + 1}`,
+    addresses: [address],
+  }));
   const product = productNamed('vault');
   const blocks = voters
     .slice(0, blocked)
@@ -38,7 +42,7 @@ describe('the advice on old voters that are unaccounted for', () => {
     const voters = [{ id: 'id-1', name: null, addresses: ['10.0.0.1:8300'] }];
     const facts = { product: productNamed('consul'), voters, formerVoterCount: 3, rebuild: 'recover' } as const;
     const advice = describeEarlierPods(facts, 'the StatefulSet consul');
-    assert.match(advice, /id-1 \(10\.0\.0\.1\).*pod of the StatefulSet consul, never give its volume.*by gossip/);
+    assert.match(advice, /old voter 10\.0\.0\.1\..*pod of the StatefulSet consul, never give its volume.*by gossip/);
     assert.doesNotMatch(advice, /switched off|machine/);
   });
 });

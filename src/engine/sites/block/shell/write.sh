@@ -12,7 +12,11 @@ if [ -z "$3" ]; then
   [ ! -e "$kept/rules" ] || release_rules || exit
 else
   # Rules that do not load must never reach the unit, because the server could then not start.
-  printf '%s\n' "$3" >"$kept/trial" && load_rules "$kept/trial" && store rules "$3" || exit
+  printf '%s\n' "$3" >"$kept/trial" && load_rules "$kept/trial" || exit
+  # A firewall program may have been installed since the earlier rules were made.
+  now=$(program_of "$kept/trial")
+  [ ! -f "$kept/rules" ] || [ "$(program_of "$kept/rules")" = "$now" ] || remove_filters "$now" || exit
+  store rules "$3" || exit
   { is_held && [ "$held" = "$4" ]; } || hold_rules "$4" "$5" || exit
 fi
 rm -f -- "$kept/trial" "$kept/broken" "$kept/unfinished" || exit

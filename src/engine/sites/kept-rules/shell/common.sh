@@ -107,10 +107,12 @@ load_rules() {
   remove_routes "$(cat "$1")" && list_rules "$1" >"$loaded.$$" && mv -f "$loaded.$$" "$loaded"
 }
 
-remove_rules() {
-  if has nft && nft list table inet "$table" >/dev/null 2>&1; then
+# Removes the table and the chains, except for those of the program in the argument.
+remove_filters() {
+  if [ "$1" != nft ] && has nft && nft list table inet "$table" >/dev/null 2>&1; then
     nft delete table inet "$table" || return
   fi
+  [ "$1" != iptables ] || return 0
   for program in iptables ip6tables; do
     has "$program" || continue
     for chain in $chains; do
@@ -119,8 +121,9 @@ remove_rules() {
       "$program" -w -F "$prefix-$chain" && "$program" -w -X "$prefix-$chain" || return
     done
   done
-  remove_routes '' && rm -f "$loaded" "$loaded".*
 }
+
+remove_rules() { remove_filters '' && remove_routes '' && rm -f "$loaded" "$loaded".*; }
 
 # Whether systemd loads the rules before it starts the unit that `hold_rules` was given.
 is_held() {

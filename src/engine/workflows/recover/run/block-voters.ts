@@ -1,11 +1,13 @@
 // Keeps the old voters away from a rebuilt cluster, and keeps that block the same on all members.
 import { presentAddress } from '../../../cluster/situation/addresses.ts';
+import { labelOf } from '../../../cluster/situation/silent-majority.ts';
 import { RefusedError } from '../../../errors.ts';
 import { isLoopback, isWildcard } from '../../../live/client-listener.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { type BlockedVoter, mergeVoters, showVoter } from '../../../model/block.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import { showList } from '../../../model/measure-words.ts';
+import { quorumOf } from '../../../model/raft.ts';
 import type { OldVoter } from '../../../model/run-report.ts';
 import {
   forecastBlock,
@@ -28,6 +30,7 @@ import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
 const REACH_MS = 2000;
+const NO_THREATS = { threats: [], unresolved: [] };
 
 const asJoiner = (host: SurveyedHost): Joiner => ({ server: host.server, address: presentAddress(host) });
 const portOf = (address: string): number => splitAddress(addressOf(address)).port;
@@ -48,11 +51,16 @@ export async function planBlocks(
   const joiners = hostsWith(course, 'rejoin', 'join');
   // A source that was emptied has lost the block of an earlier recovery, and the other hosts may still have it.
   const servers = (source === undefined ? members : [source, ...joiners]).map(({ server }) => server);
-  const [found, added] = await Promise.all([
+  const [found, { threats, unresolved }] = await Promise.all([
     unlessFailed(surveyBlocks(servers, members.map(asJoiner))),
-    source === undefined ? [] : listThreats(course, source, options, isCopy),
+    source === undefined ? NO_THREATS : listThreats(course, source, options, isCopy),
   ]);
-  const voters = mergeVoters([...(found?.voters ?? []), ...added]);
+  const earlier = found?.voters ?? [];
+  const voters = mergeVoters([...earlier, ...threats]);
+  // An undo takes back what its run has added, and must leave the block of an earlier recovery.
+  const added = threats.filter(
+    (voter) => !earlier.some(({ ip, isBlocked }) => ip === voter.ip && (isBlocked || !voter.isBlocked)),
+  );
   const forecastOn = async (host: SurveyedHost) => {
     const ips = voters.length === 0 ? [] : await listIps(asJoiner(host));
     const others = voters.filter(({ ip }) => !ips.includes(ip));
@@ -60,7 +68,7 @@ export async function planBlocks(
   };
   const obstacles = await settleAll([
     ...[source ?? [], joiners].flat().map(forecastOn),
-    refuseBesideEarlier(course, found?.voters ?? [], options),
+    refuseBesideEarlier(course, earlier, options),
   ]);
   const uneven = (found === null ? [] : listUneven(found))
     .map(({ host }) => host.name)
@@ -69,7 +77,20 @@ export async function planBlocks(
     uneven.length === 0 || source !== undefined
       ? []
       : [`The block of old voters on ${showList(uneven)} is not as the members require. The run puts it right.`];
-  return { blocks: { added, uneven }, forecast: { obstacles: obstacles.flat(), warnings } };
+  const isOverridden = options.overrides?.includes('block-impossible') === true;
+  const refusals = [...(isOverridden ? [] : refuseUnresolved(course, unresolved)), ...obstacles.flat()];
+  const isCertain = !isOverridden && !refusals.some(({ rule }) => rule === 'block-impossible');
+  return { blocks: { added, kept: isCertain ? voters : [], uneven }, forecast: { obstacles: refusals, warnings } };
+}
+
+/** A name service may forget a machine while it is off. Without a majority, such a voter disturbs nobody. */
+function refuseUnresolved({ oldVoters, ranked }: Course, unresolved: readonly string[]): RefusedError[] {
+  const isMajority = oldVoters !== null && oldVoters.voters.length >= quorumOf(oldVoters.formerCount);
+  if (unresolved.length === 0 || !isMajority || ranked === null) return [];
+  const reason = `nothing would keep ${showList(unresolved)} of the old cluster from overwriting the new one, because the hosts find no address for ${unresolved.length === 1 ? 'that name' : 'those names'}`;
+  const hint =
+    'Put the old addresses into /etc/hosts there, and run the command again. If those machines are destroyed, add --override block-impossible';
+  return [new RefusedError('block-impossible', reason, hint)];
 }
 
 /** The voters that an earlier recovery has left behind are in no disk or backup of this cluster. */
@@ -106,14 +127,14 @@ async function listThreats(
   source: SurveyedHost,
   { blocksOldVoters = true }: RunOptions,
   isCopy: boolean,
-): Promise<BlockedVoter[]> {
+): Promise<{ threats: readonly BlockedVoter[]; unresolved: readonly string[] }> {
   const { host, product } = source.server;
   const machine = machineOf(host);
   const rebuild = course.situation === 'restore' ? 'restore' : 'recover';
   const isBlocked = blocksOldVoters && !product.recovery.returningVoters[rebuild].areIgnored;
   const lost = course.oldVoters?.voters ?? [];
   const waiting = isBlocked && machine === host ? hostsWith(course, 'rejoin') : [];
-  if (machine === null || lost.length + waiting.length === 0) return [];
+  if (machine === null || lost.length + waiting.length === 0) return NO_THREATS;
 
   const ownAddress = course.hosts.find((each) => each.host === source)?.move?.to ?? presentAddress(source) ?? '';
   const asked = [...lost.flatMap(({ addresses }) => addresses), ownAddress].flatMap((each) => hostPart(each) ?? []);
@@ -123,15 +144,25 @@ async function listThreats(
   ]);
   const resolve = (address: string): string[] => resolved[hostPart(address) ?? ''] ?? [];
   // On a network of containers, the address of an old one goes to the next that starts.
-  if (machine !== host && !resolve(ownAddress).some((ip) => own.includes(ip))) return [];
+  if (machine !== host) {
+    const advertised = resolve(ownAddress).filter((ip) => !isWildcard(ip));
+    const ips = advertised.length > 0 ? advertised : (await readNetwork(host, [])).own;
+    if (!ips.some((ip) => own.includes(ip))) return NO_THREATS;
+  }
   const isElsewhere = (ip: string): boolean => !isLoopback(ip) && !isWildcard(ip) && !own.includes(ip);
 
-  const ofLost = ({ id, name, addresses }: OldVoter): BlockedVoter[] =>
-    addresses.flatMap((address) =>
+  const ofLost = (voter: OldVoter): BlockedVoter[] =>
+    voter.addresses.flatMap((address) =>
       resolve(address)
         // The name of an old voter may lead to one of the new hosts by now.
         .filter((ip) => isElsewhere(ip) && !ofHosts.flat().includes(ip))
-        .map((ip) => ({ name: name ?? id, ip, port: portOf(address), kind: isCopy ? 'original' : 'lost', isBlocked })),
+        .map((ip) => ({
+          name: labelOf(voter),
+          ip,
+          port: portOf(address),
+          kind: isCopy ? 'original' : 'lost',
+          isBlocked,
+        })),
     );
   const ofWaiting = async (each: SurveyedHost): Promise<BlockedVoter[]> => {
     const address = presentAddress(each) ?? '';
@@ -142,7 +173,11 @@ async function listThreats(
     return ips.map((ip) => ({ name: each.name, ip, port, kind: 'waiting', isBlocked }));
   };
   const all = [...lost.flatMap(ofLost), ...(await settleAll(waiting.map(ofWaiting))).flat()];
-  return mergeVoters(all.filter(({ port }) => port > 0));
+  const unresolved = lost.flatMap(({ addresses }) => addresses.filter((each) => resolve(each).length === 0));
+  return {
+    threats: mergeVoters(all.filter(({ port }) => port > 0)),
+    unresolved: isBlocked ? unresolved.flatMap((each) => hostPart(each) ?? []) : [],
+  };
 }
 
 async function findPeerPort({ server }: SurveyedHost): Promise<number> {
@@ -157,15 +192,19 @@ export async function behindBlock(steps: Steps, course: Course, source: Surveyed
   } catch (error) {
     // The last look before the swap has found the old majority, to which the source still belongs.
     const isBack = error instanceof RefusedError && ['others-alive', 'others-unidentified'].includes(error.rule);
-    if (isBack)
-      await unlessFailed(
-        liftBlocksOn(
-          source.server,
-          listPlanned(steps).map(({ ip }) => ip),
-        ),
-      );
+    if (isBack) await takeBlockBack(steps, source);
     throw error;
   }
+}
+
+/** With its original data, the source needs the old voters for a majority. */
+export async function takeBlockBack(steps: Steps, { server }: SurveyedHost): Promise<void> {
+  await unlessFailed(
+    liftBlocksOn(
+      server,
+      listPlanned(steps).map(({ ip }) => ip),
+    ),
+  );
 }
 
 /** A host that an interrupted run has stopped may be out of reach by now, and only that run knows its address. */

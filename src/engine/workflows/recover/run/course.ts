@@ -14,11 +14,13 @@ export interface HostCourse extends Omit<HostDecision, 'host'> {
 export interface BlockPlan {
   /** The old voters that a rebuild adds to the block of its source. */
   readonly added: readonly BlockedVoter[];
+  /** All that the members are certain to block or remember afterwards. */
+  readonly kept: readonly BlockedVoter[];
   /** The hosts of members whose block differs from what the cluster should have. */
   readonly uneven: readonly string[];
 }
 
-export const NO_BLOCKS: BlockPlan = { added: [], uneven: [] };
+export const NO_BLOCKS: BlockPlan = { added: [], kept: [], uneven: [] };
 
 /** A decision, together with what is needed to carry it out. */
 export interface Course extends Omit<Decision, 'hosts'> {

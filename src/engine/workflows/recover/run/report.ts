@@ -1,7 +1,6 @@
 import path from 'node:path';
 import { presentAddress } from '../../../cluster/situation/addresses.ts';
 import { type Health, worstLoss } from '../../../cluster/verdicts.ts';
-import { mergeVoters } from '../../../model/block.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import type { Forecast } from '../../../model/forecast.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
@@ -96,7 +95,7 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   if (pods.length > 0)
     return { risks: describeMissingPods(pods, course.source !== null), oldVoters: [], missingPods: isChanging && pods };
   const missing = survey.missing.map(({ host }) => host);
-  const oldVoters = describeOldVoters(course, survey, journal);
+  const oldVoters = describeOldVoters(course, survey);
   // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   const advice = isChanging ? describeMissing(missing, isUnexplained) : [];
@@ -107,8 +106,12 @@ function listOldVoters({ oldVoters }: Course, { workload }: Survey, warning: rea
   return oldVoters && { ...oldVoters, warning, ...(workload && { mayBePods: true as const }) };
 }
 
-function describeBlocks({ blocks: { added, uneven } = NO_BLOCKS }: Course): Pick<RunReport, 'blocks' | 'unevenBlocks'> {
-  return { ...(added.length > 0 && { blocks: added }), ...(uneven.length > 0 && { unevenBlocks: uneven }) };
+function describeBlocks({
+  blocks: { added, uneven } = NO_BLOCKS,
+  oldVoters,
+}: Course): Pick<RunReport, 'blocks' | 'unevenBlocks'> {
+  const hasBlocks = added.length > 0 || oldVoters !== null;
+  return { ...(hasBlocks && { blocks: added }), ...(uneven.length > 0 && { unevenBlocks: uneven }) };
 }
 
 function countHealthy(health: Health | null): number {
@@ -134,11 +137,7 @@ function listHosts(course: Course, { missing }: Survey, { access }: RunOptions):
   ];
 }
 
-function describeOldVoters(
-  { oldVoters, hosts, procedure, blocks }: Course,
-  { workload }: Survey,
-  journal: RunJournal,
-): string[] {
+function describeOldVoters({ oldVoters, hosts, procedure, blocks }: Course, { workload }: Survey): string[] {
   const product = hosts[0]?.host.server.product;
   if (oldVoters === null || product === undefined) return [];
   const { voters, formerCount, rebuild } = oldVoters;
@@ -156,8 +155,7 @@ function describeOldVoters(
         'machines still exist and are not among these hosts, keep them switched off until their data has been set ' +
         `aside. ${product.recovery.returningVoters[rebuild].effect}`,
     ];
-  const earlier = journal.rebuild === null ? [] : (journal.previews.deciding?.blocks ?? []);
-  return describeReturningVoters(facts, mergeVoters([...earlier, ...(blocks?.added ?? [])]));
+  return describeReturningVoters(facts, blocks?.kept ?? []);
 }
 
 function describeMissing(missing: readonly string[], mayHoldOldData: boolean): string[] {

@@ -1,4 +1,4 @@
-import { showOldVoter } from '../../../cluster/situation/silent-majority.ts';
+import { labelOf, showOldVoter } from '../../../cluster/situation/silent-majority.ts';
 import { type BlockedVoter, showVoter } from '../../../model/block.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { quorumOf } from '../../../model/raft.ts';
@@ -27,7 +27,7 @@ export function describeReturningVoters(facts: ReturningVotersFacts, blocks: rea
     voters.length >= quorumOf(formerVoterCount)
       ? 'This is a majority of the old cluster, which can elect a leader and accept writes that the new cluster never gets.'
       : 'Without a majority, an old voter accepts no writes, but it may answer reads with old data.';
-  const labels = voters.map(({ id, name }) => name ?? id);
+  const labels = voters.map(labelOf);
   const blocked = blocks.filter(({ name, isBlocked }) => isBlocked && labels.includes(name));
   if (blocked.length === 0) return [`${who} ${clients} ${effect}`];
   const open = labels.filter((label) => !blocked.some(({ name }) => name === label));

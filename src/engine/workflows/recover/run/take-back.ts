@@ -7,6 +7,7 @@ import { listData } from '../../../sites/data/listing.ts';
 import { HostError } from '../../../sites/host.ts';
 import { undoSettingsChange } from '../../../sites/platforms.ts';
 import { ServerEndedError } from '../../../operations/restart/start-server.ts';
+import { takeBlockBack } from './block-voters.ts';
 import { disksOf } from './disks.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -33,6 +34,7 @@ export async function takeBackStart(
     gate.overwrite(name, async () => {
       await undoDataChange(server.data, changeId);
       await undoSettingsChange(server, changeId);
+      await takeBlockBack(steps, source);
       return 'the server never served, and has its original files again';
     }),
   );

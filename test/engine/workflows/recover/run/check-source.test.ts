@@ -15,9 +15,11 @@ import type { Survey } from '../../../../../src/engine/workflows/recover/run/sur
 import { layLoggedMember, noisePut, overwriteIn } from '../../../../helpers/etcd-logged-member.ts';
 import { dataOn } from '../../../../helpers/host-data.ts';
 import { sampleRun } from '../../../../helpers/sample-run.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('the check of the kept originals in a continued run', function () {
+  onlyOnLinux(HOST_SCRIPTS);
   this.timeout(60_000);
   let [root, kept] = ['', ''];
   let runCase: RunCase;

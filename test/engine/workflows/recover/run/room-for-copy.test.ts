@@ -5,9 +5,11 @@ import type { Course } from '../../../../../src/engine/workflows/recover/run/cou
 import { findLackOfRoomForCopies } from '../../../../../src/engine/workflows/recover/run/given-up.ts';
 import type { RunOptions } from '../../../../../src/engine/workflows/recover/run/options.ts';
 import { dataOn, writeFiles } from '../../../../helpers/host-data.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('the copy before a start that may cut a log', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   it('is refused in the preview if its host has no room, unless it may be kept on this machine', async () => {
     const dataDir = writeFiles(temporaryDirectory('raft-inspector-room-'), { 'member/snap/db': 'rows' });
     const host = { name: 'db-1', server: { data: dataOn(dataDir) } };
