@@ -131,7 +131,10 @@ describe('member add beside another Vault', function () {
       `raft-inspector ${words} ${typedFlags(bed()).replace(/--host \S+/g, '')} ${bed().hostFlags(hosts).join(' ')}`;
     await bed().root(2, "sed -i '/retry_join {/,/^  }/d' /etc/vault.d/vault.hcl");
     assert.equal((await bed().cli(['snapshot', 'save', ...bed().hostFlags([1]), '-o', 'night.snap'])).code, 0);
-    await previewAndExecute(bed(), tool('recover run --snapshot night.snap --skip-rehearsal', 2));
+    await previewAndExecute(
+      bed(),
+      tool('recover run --snapshot night.snap --override original-serves --skip-rehearsal', 2),
+    );
 
     const refused = await type(bed(), tool('member add vault-3', 2, 3));
     assert.match(refused.problem, /^joins-other-cluster: retry_join on vault-3/, refused.said);

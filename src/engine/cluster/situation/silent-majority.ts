@@ -22,9 +22,10 @@ export class SilentMajorityError extends RefusedError {
 const machinesOf = ({ addresses }: OldVoter): string[] =>
   [...new Set(addresses.map(hostOf))].filter((host) => host !== '');
 
-/** An operator can look a machine up by its name or its address, and not by the id of its server. */
+/** An operator can look a machine up by its name or its address, and not by an id that its server has drawn. */
 export function labelOf(voter: OldVoter): string {
-  return voter.name ?? machinesOf(voter)[0] ?? voter.id;
+  const isDrawn = /^[\da-f-]{12,}$/.test(voter.id);
+  return voter.name ?? (isDrawn ? machinesOf(voter)[0] : undefined) ?? voter.id;
 }
 
 export function showOldVoter(voter: OldVoter): string {

@@ -39,7 +39,7 @@ describe('the advice on old voters that are unaccounted for', () => {
   });
 
   it('speaks of volumes, and not of machines, if they were probably pods', () => {
-    const voters = [{ id: 'id-1', name: null, addresses: ['10.0.0.1:8300'] }];
+    const voters = [{ id: '1472ede8-b818-4c11-9d6e-0c5f3a7b2e90', name: null, addresses: ['10.0.0.1:8300'] }];
     const facts = { product: productNamed('consul'), voters, formerVoterCount: 3, rebuild: 'recover' } as const;
     const advice = describeEarlierPods(facts, 'the StatefulSet consul');
     assert.match(advice, /old voter 10\.0\.0\.1\..*pod of the StatefulSet consul, never give its volume.*by gossip/);
