@@ -69,7 +69,10 @@ describe('recover run with the wrong snapshot or a later cluster', function () {
       ['rehearse', 'done'],
       partial.said,
     );
-    assert.match(partial.data.risks.join(' '), /No host shows where the old voters .* are\./);
+    assert.match(
+      partial.data.risks.join(' '),
+      /The old voters 10\.77\.0\.1[23] and 10\.77\.0\.1[23] are unaccounted for/,
+    );
     assert.doesNotMatch(partial.data.risks.join(' '), /force-new-cluster/, 'the run starts the server itself');
 
     const other = await recoverRun(bed, ['--snapshot', 'second.db']);
