@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import http from 'node:http';
 import path from 'node:path';
 import { withoutNamespace } from '../../src/engine/live/servers/isolation.ts';
 import { startEtcd } from '../../src/engine/products/etcd/server.ts';
@@ -46,6 +48,17 @@ describe('live: an etcd without a network namespace', function () {
         await server.kill();
       }
     });
+
+  it('is tried by a user who does reach an unguarded port', async () => {
+    const open = http.createServer((_, response) => response.end()).listen(0, '127.0.0.1');
+    try {
+      await once(open, 'listening');
+      const [program, ...words] = [...STRANGER, String(open.address().port)];
+      assert.match((await run(program, words)).stdout, /200 OK/);
+    } finally {
+      open.close();
+    }
+  });
 
   it('replays a log', () => {
     execFileSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-1-etcd.tar.gz')], { cwd: root });
