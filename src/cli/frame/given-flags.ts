@@ -7,7 +7,7 @@ const NAMES_CLUSTER = [...LISTS, 'statefulset', 'lab', 'profile'];
 type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw'>;
 
 /**
- * Lets every suggested command keep what the operator has typed. Defaults are no part of that.
+ * Records the flags that the operator typed, without defaults, so that suggested commands repeat them.
  * @returns The flags that name a cluster.
  */
 export function noteGivenFlags(
