@@ -1,6 +1,7 @@
 // Finds the slow tests that a change touches.
 import fs from 'node:fs';
 import path from 'node:path';
+import { estimateSeconds, limitSeconds } from './schedule.ts';
 import { ROOT, type Row } from './table.ts';
 
 /** Tests start these by their path, so no import leads to them. */
@@ -30,6 +31,29 @@ export function findTouched(rows: readonly Row[], changed: readonly string[], im
     if ([...loaded].some((each) => scriptFolders.has(path.dirname(each)))) return true;
     return changed.some((each) => loaded.has(each) || covers.some((covered) => isBelow(each, covered)));
   });
+}
+
+/**
+ * The rows nearest to a change that fit the time of `test:changed`. A row whose own file has changed is always taken.
+ * Then come those that import a changed file, and those whose names share rare words with the changed paths. Among
+ * equals the main journeys of CI come first, and then the short rows.
+ */
+export function takeNearest(touched: readonly Row[], changed: readonly string[], importsOf = readImports): Row[] {
+  const stemsOf = (text: string) => new Set(text.match(/[a-z]{3,}/g)?.map((word) => word.slice(0, 5)));
+  const stems = new Map(touched.map((row) => [row, stemsOf(row.id)]));
+  const weightOf = (stem: string): number => 1 / [...stems.values()].filter((each) => each.has(stem)).length;
+  const named = stemsOf(changed.join(' ').replaceAll(/\b(src\/engine|src|test)\b/g, ''));
+  const scored = touched.map((row) => {
+    const shared = [...stems.get(row)!].filter((stem) => named.has(stem));
+    const imported = importsOf(row.file).some((file) => changed.includes(file)) ? 1 : 0;
+    return { row, score: shared.reduce((sum, stem) => sum + weightOf(stem), imported) };
+  });
+  const isMain = ({ tier }: Row): number => Number(tier === 'ci');
+  scored.sort((a, b) => b.score - a.score || isMain(b.row) - isMain(a.row) || a.row.seconds - b.row.seconds);
+  const taken = touched.filter(({ file }) => changed.includes(file));
+  for (const { row } of scored)
+    if (!taken.includes(row) && estimateSeconds([...taken, row]) <= limitSeconds('changed')) taken.push(row);
+  return taken;
 }
 
 /** The settings of mocha, and the files that they make it load. */

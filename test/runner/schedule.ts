@@ -76,6 +76,16 @@ export function takeShard(rows: readonly Row[], number: number, count: number): 
   return shards[number - 1]?.rows ?? [];
 }
 
+/** What each command may take on two cores. The rest of CI's 30 minutes goes to the static checks and `npm test`. */
+const MINUTES = { ci: 20, release: 120, changed: 20 };
+/** Rows cannot keep both cores and both beds busy all the time. */
+const USE = 0.8;
+
+/** The most that `estimateSeconds` may give for the rows of a command. */
+export function limitSeconds(command: keyof typeof MINUTES): number {
+  return MINUTES[command] * 60 * USE;
+}
+
 /** The least time that these rows can take on two cores, by their measured times. */
 export function estimateSeconds(rows: readonly Row[]): number {
   const onBeds = sumSeconds(rows.filter(needsBed)) / BEDS_AT_A_TIME;

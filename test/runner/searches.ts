@@ -1,4 +1,4 @@
-// The searches of the soak. A turn of each takes a few minutes, and no two turns try the same seeds.
+// The searches of the soak. A turn of each takes minutes, and no two turns try the same seeds.
 
 export interface Search {
   readonly name: string;
@@ -9,6 +9,8 @@ export interface Search {
 
 /** The hosts' interruptions are split into so many turns. */
 const SHARDS = 100;
+/** So are the rows of the tier `soak`. */
+export const COMBINATION_SHARDS = 12;
 /** Fixed tests use smaller seeds. */
 const FIRST_SEED = 100_000;
 
@@ -31,6 +33,13 @@ export function listSearches(turn: number): Search[] {
 
   return [
     program('mutants', 'test:mutants', '--seed', from(1), '--count', 60),
+    program(
+      'combinations',
+      'test:combinations',
+      '--again',
+      '--shard',
+      `${(turn % COMBINATION_SHARDS) + 1}/${COMBINATION_SHARDS}`,
+    ),
     program('outages', 'test:outages', '--seeds', range(5000)),
     program('outages-in-pods', 'test:outages', '--pods', '--seeds', range(5000)),
     program('outages-on-hosts', 'test:outages:hosts', '--seeds', range(8), '--jobs', 2),

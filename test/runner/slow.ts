@@ -1,9 +1,10 @@
-// npm run test:ci | test:release | test:changed -- [--shard 1/4] [--list] [--again] [--record] [--since <commit>] [paths]
+// npm run test:ci | test:release | test:combinations -- [--shard 1/4] [--list] [--again] [--record] [paths]
+// npm run test:changed -- [--since <commit>] [--all], and the same flags
 // Runs rows of test/tiers.txt, each in a process of its own. Paths such as test/hosts choose among the rows.
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { findTouched, isBelow } from './changed.ts';
+import { findTouched, isBelow, takeNearest } from './changed.ts';
 import { listChangedFiles, nameCheckout, watchCheckout } from './checkout.ts';
 import { lockRuns } from './lock.ts';
 import { build, endRuns, endRunsOnSignal, type MochaResult, runMocha } from './mocha.ts';
@@ -17,6 +18,7 @@ const { values, positionals } = parseArgs({
   options: {
     shard: { type: 'string', default: '1/1' },
     since: { type: 'string', default: 'main' },
+    all: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
     again: { type: 'boolean', default: false },
     record: { type: 'boolean', default: false },
@@ -24,19 +26,33 @@ const { values, positionals } = parseArgs({
 });
 const [choice, ...places] = positionals;
 
+function chooseChanged(): Row[] {
+  const changed = listChangedFiles(values.since);
+  const touched = findTouched(
+    readTable().filter(({ tier }) => tier === 'ci' || tier === 'release'),
+    changed,
+  );
+  const taken = values.all || places.length > 0 ? touched : takeNearest(touched, changed);
+  if (taken.length < touched.length)
+    console.log(
+      `The change touches ${touched.length} rows. These are the nearest ${taken.length}, and --all runs the others too.`,
+    );
+  return taken;
+}
+
 function chooseRows(): Row[] {
   const [, number = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.map(Number) ?? [];
   if (number < 1 || number > count) throw new Error(`--shard takes a part such as 2/4, and not "${values.shard}".`);
   if (values.record && count > 1)
     throw new Error('New times would move rows between the shards. Use --record without --shard when all have run.');
-  const fixed = readTable().filter(({ tier }) => tier === 'ci' || tier === 'release');
+  // A row of the soak without a time is too long to run whole, and has a search of its own.
   const rows =
     choice === 'changed'
-      ? findTouched(fixed, listChangedFiles(values.since))
-      : fixed.filter(({ tier }) => tier === choice);
+      ? chooseChanged()
+      : readTable().filter((row) => row.tier === choice && (choice !== 'soak' || row.seconds > 0));
   const isIn = ({ file }: Row, place: string): boolean => isBelow(file, path.relative(ROOT, place));
   const unknown = places.find((place) => !rows.some((row) => isIn(row, place)));
-  if (unknown !== undefined) throw new Error(`test:${choice} has no test in ${unknown}.`);
+  if (unknown !== undefined) throw new Error(`This command has no test in ${unknown}.`);
   const named = rows.filter((row) => places.length === 0 || places.some((place) => isIn(row, place)));
   return takeShard(named, number, count);
 }
