@@ -1,13 +1,10 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { findTouched, isBelow } from './changed.ts';
-import { estimateSeconds } from './schedule.ts';
-import { listSearches } from './searches.ts';
+import { findTouched, isBelow, takeNearest } from './changed.ts';
+import { estimateSeconds, limitSeconds } from './schedule.ts';
+import { COMBINATION_SHARDS, listSearches } from './searches.ts';
 import { listQuickFiles, listTestFiles, needsBed, readTable, ROOT } from './table.ts';
-
-/** A slow machine takes twice as long. The rest of CI's 35 minutes belongs to the static checks, `npm test` and the demo. */
-const CI_MINUTES = 15;
 
 describe('test/tiers.txt', () => {
   const rows = readTable();
@@ -28,7 +25,7 @@ describe('test/tiers.txt', () => {
   });
 
   it('keeps real servers and beds out of npm test', () => {
-    const slow = /^test\/(hosts|kubernetes|live|lab|scenarios)\//;
+    const slow = /^test\/(hosts|kubernetes|platforms|live|lab|scenarios)\//;
     assert.deepEqual(
       listQuickFiles(rows, files).filter((file) => slow.test(file)),
       [],
@@ -36,9 +33,9 @@ describe('test/tiers.txt', () => {
   });
 
   it('gives a bed to every file that starts one', () => {
-    const startsBed = /\b(useBed|startBed|useKubernetes|startKubernetes|itAfter|playOnHosts)\(/;
+    const startsBed = /\b(useBed|startBed|useContainers|useKubernetes|startKubernetes|itAfter|playOnHosts)\(/;
     const starting = files.filter((file) => startsBed.test(fs.readFileSync(path.join(ROOT, file), 'utf8')));
-    assert.ok(starting.length > 50);
+    assert.ok(starting.length > 20);
     assert.deepEqual(
       starting.filter((file) => !rows.some((row) => row.file === file && needsBed(row))),
       [],
@@ -47,9 +44,12 @@ describe('test/tiers.txt', () => {
 
   it('leaves to the soak only files that it runs', () => {
     assert.deepEqual(
-      rows.filter(({ tier, file }) => tier === 'soak' && !searched.includes(file)),
+      rows.filter(({ tier, file, seconds }) => tier === 'soak' && seconds === 0 && !searched.includes(file)),
       [],
     );
+    const turns = Array.from({ length: COMBINATION_SHARDS }, (_, at) => listSearches(77 + at)).flat();
+    const shards = turns.filter(({ name }) => name === 'combinations').map(({ words }) => words.at(-1));
+    assert.equal(new Set(shards).size, COMBINATION_SHARDS);
     const { scripts } = JSON.parse(fs.readFileSync(path.join(ROOT, 'package.json'), 'utf8'));
     assert.deepEqual(
       listSearches(0).filter(({ words }) => !(words[0]! in scripts)),
@@ -80,8 +80,43 @@ describe('test/tiers.txt', () => {
     assert.equal(needsOf('test/helpers/patience.ts').length, rows.length);
   });
 
-  it('keeps CI within its time', () => {
-    const minutes = estimateSeconds(rows.filter(({ tier }) => tier === 'ci')) / 60;
-    assert.ok(minutes <= CI_MINUTES, `the rows of CI take ${minutes} minutes`);
+  for (const command of ['ci'] as const)
+    it(`keeps test:${command} within its time`, () => {
+      const own = rows.filter(({ tier }) => tier === command);
+      const unmeasured = own.filter(({ seconds, cpuSeconds }) => seconds === 0 || cpuSeconds === 0);
+      assert.deepEqual(
+        unmeasured.map(({ id }) => id),
+        [],
+        'Measure these rows with --record.',
+      );
+      const [seconds, limit] = [estimateSeconds(own), limitSeconds(command)];
+      assert.ok(seconds <= limit, `The rows take ${seconds} s of ${limit} s. Make room, as CONTRIBUTING.md describes.`);
+    });
+
+  it('keeps test:changed within its time, and gives it the rows that are nearest to the change', () => {
+    const fixed = rows.filter(({ tier }) => tier === 'ci' || tier === 'release');
+    for (const [changed, expected] of [
+      ['src/engine/sites/block/rules.ts', 'hosts/block'],
+      ['src/engine/sites/cut/host-cut.ts', 'hosts/cut'],
+      ['src/engine/sites/record-places.ts', 'platforms/contract'],
+      ['src/engine/products/etcd/salvage/replay-window.ts', 'live/etcd-salvage'],
+      ['src/engine/workflows/recover/run/grow.ts', 'hosts/recover-run'],
+      ['src/engine/workflows/upgrade/run-upgrade.ts', 'live/etcd-upgrade'],
+    ]) {
+      const taken = takeNearest(findTouched(fixed, [changed]), [changed]);
+      assert.ok(estimateSeconds(taken) <= limitSeconds('changed'), changed);
+      assert.ok(
+        taken.some(({ file }) => file === `test/${expected}.test.ts`),
+        changed,
+      );
+    }
+    const edited = fixed.filter(needsBed);
+    assert.deepEqual(
+      takeNearest(
+        edited,
+        edited.map(({ file }) => file),
+      ),
+      edited,
+    );
   });
 });
