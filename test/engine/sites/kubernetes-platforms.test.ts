@@ -4,6 +4,7 @@ import { Api, ApiError } from '../../../src/engine/sites/kubernetes/api.ts';
 import { forecastPod } from '../../../src/engine/sites/kubernetes/forecast.ts';
 import { Helper } from '../../../src/engine/sites/kubernetes/helper.ts';
 import type { Pod } from '../../../src/engine/sites/kubernetes/objects.ts';
+import { PodService } from '../../../src/engine/sites/kubernetes/pod-service.ts';
 import { Workload } from '../../../src/engine/sites/kubernetes/workload.ts';
 
 const LABEL = 'system_u:system_r:container_t:s0:c12,c345';
@@ -142,5 +143,23 @@ describe('the preview of a change to a pod', () => {
     const warned = async (spec: object) => (await forecast({ set: { metadata, spec } })).warnings.join('\n');
     assert.match(await warned({ template }), /Scale that operator to zero.*may initialise an empty server/);
     assert.match(await warned({}), /Scale that operator to zero until this command has ended\.$/);
+  });
+});
+
+describe('the start of a pod that the kubelet holds back', () => {
+  it('replaces the pod, unless the data of its server records its address', async () => {
+    for (const needsAddress of [false, true]) {
+      const { workload, helpers: pods } = await openCluster({});
+      const waiting = { containerStatuses: [{ name: 'vault', state: { waiting: { reason: 'CrashLoopBackOff' } } }] };
+      pods.set('s-0', { ...server, status: waiting });
+      const startAt = (podIP: string) => async () =>
+        pods.set('s-0', { ...server, status: { ...server.status, podIP } });
+      Object.assign(workload.api, { patch: startAt('old'), delete: startAt('new') });
+      const nothing = async () => {};
+      workload.confirmLease = nothing;
+      const helper = { leaveOtherNode: nothing, remove: nothing };
+      await new PodService({ name: 's-0' }, workload, 'vault', helper, nothing, needsAddress).start();
+      assert.equal(pods.get('s-0').status.podIP, needsAddress ? 'old' : 'new');
+    }
   });
 });

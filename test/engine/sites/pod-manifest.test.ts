@@ -8,6 +8,7 @@ import {
   parkedManifestPath,
   readPodIdentity,
 } from '../../../src/engine/sites/services/pod-manifest.ts';
+import { staticPodService } from '../../../src/engine/sites/services/static-pod.ts';
 import { localHost } from '../../helpers/local-host.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { onlyOnLinux, HOST_SCRIPTS } from '../../helpers/linux-only.ts';
@@ -59,5 +60,18 @@ describe('the manifest of a static pod', () => {
     write(`${manifest}.bak`, pod({ name: 'etcd', command: ['etcd'] }));
     write(path.join(path.dirname(manifest), '.hidden'), pod({ name: 'etcd', command: ['etcd'] }));
     assert.deepEqual([...(await listPods(host, path.dirname(manifest))).keys()], ['etcd.yaml.bak']);
+  });
+
+  it('is parked, and a stand-in kubelet is restarted if it does not release the pod', async () => {
+    write(manifest, pod({ name: 'etcd', command: ['etcd'] }));
+    const uid = 'a'.repeat(32);
+    let sandbox = `pause 2 pod${uid}`;
+    const run = async (script: string, args = [], options = {}) => {
+      if (script === 'systemctl try-restart kubelet') sandbox = '';
+      else if (args[0] !== 'logs') return host.run(script, args, options);
+      return { code: 0, stdout: `kubelet 1\nuid ${uid}\n${sandbox}`, stderr: '' };
+    };
+    await staticPodService({ ...host, run }, manifest, { logs: 'logs', noticeMs: 1 }).stop();
+    assert.deepEqual([sandbox, fs.existsSync(parkedManifestPath(manifest))], ['', true]);
   });
 });

@@ -79,6 +79,17 @@ describe('the addresses that join settings lead to', () => {
     assert.deepEqual((await follow('consul.hcl', files, { list, silent: ['198.51.100.3:8300'] })).tried, []);
   });
 
+  it('are not tried for a container that has got another address since the last look', async () => {
+    const found = await configure({ 'consul.hcl': `${CONSUL}retry_join = ["alias"]` }).find('consul.hcl');
+    let ip = '';
+    const container = { readNetwork: async () => ({ own: [ip], resolved: { alias: [ip] } }) };
+    const reach = async () => assert.fail('it is taken for another machine');
+    const host = { ...found.host, container, reach, abilities: { ...found.host.abilities, showsMachine: false } };
+    const hosts = [{ ...found, host }];
+    for (ip of ['198.51.100.2', '198.51.100.3'])
+      assert.deepEqual((await findOutsideJoins(hosts[0], { hosts, isRebuilt: true }, null)).obstacles, []);
+  });
+
   it('are unknown with a discovery, whose text is not shown', async () => {
     const discovery = '"provider=aws secret_access_key=hidden"';
     for (const [name, text] of Object.entries({

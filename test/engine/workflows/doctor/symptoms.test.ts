@@ -133,6 +133,13 @@ describe('the diagnosis after a symptom', () => {
     assert.deepEqual(evidence, ['c: no answer', 'c: it is sealed', `a: its log says: ${TIMEOUT.line}`]);
   });
 
+  it('has an old member stopped before its link to a forced cluster of one is repaired', () => {
+    const old = { state: 'no-leader', role: 'absent', brokenLinks: ['no answer'], course: { relation: 'removed' } };
+    const { cause, repair } = decide([{}, old]);
+    assert.equal(cause, causes.MEMBER_REMOVED.id);
+    assert.match(repair, /Repair the network only afterwards/);
+  });
+
   it("believes the leader's time-out only if the connection could not be tried", () => {
     const withLinks = (linksTried: string) => decide([{ sightings: [TIMEOUT] }, {}, { ...AUTO, linksTried }]);
     assert.deepEqual([withLinks('partly').cause, withLinks('all').cause], ['cut-off', 'sealed']);

@@ -9,6 +9,8 @@ import { etcdReader } from '../../../../../src/engine/products/etcd/disk/reader.
 import { FileSource } from '../../../../../src/engine/system/file-source.ts';
 import { writeBolt } from '../../../../helpers/bbolt-writer.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
+import { layLoggedMember } from '../../../../helpers/etcd-logged-member.ts';
+import { confChange, EtcdWalWriter, putRequest } from '../../../../helpers/etcd-wal-writer.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe("etcd's db against its log", () => {
@@ -56,6 +58,21 @@ describe("etcd's db against its log", () => {
     const { report } = etcdReader.read(member, {});
     assert.ok(report.snapshots.some(({ index, status }) => index > 50 && status !== 'bad'));
     assert.deepEqual([report.startable.ok, report.lastEntry.index], [true, 49]);
+  });
+
+  it('accepts the row of a write that a forced start has cut from a made log', () => {
+    const puts = ['a', 'b', 'c', 'cut', 'later'].map((key) => ({ key, value: Buffer.from(`value of ${key}`) }));
+    member = layLoggedMember(path.join(temporaryDirectory('db-against-log-'), 'n1'), [], puts);
+    const log = new EtcdWalWriter(path.join(member, 'member/wal'));
+    for (const [at, { key, value }] of puts.entries()) {
+      log.entry({ term: 2, index: at + 1, data: putRequest(key, value) });
+      if (key === 'cut') log.entry({ term: 2, index: at + 1, type: 1, data: confChange(1, '3') });
+    }
+    log.state(2, '1', puts.length);
+    log.close(4096);
+    const { cutCommands, findings } = etcdReader.read(member, {});
+    assert.deepEqual(cutCommands, { from: 4, to: 4 });
+    assert.ok(!findings.some(({ rule }) => rule === 'db-differs-from-log'));
   });
 
   describe('with made rows and entries', () => {

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 import { UnreachableError } from '../../../../../src/engine/errors.ts';
+import { joinRules } from '../../../../../src/engine/products/hashicorp/join.ts';
 import { openHashicorpCluster } from '../../../../../src/engine/products/hashicorp/live/hashicorp-cluster.ts';
 
 const SERVER = { ID: 'a', Node: 's1', Address: '127.0.0.1:8300', Leader: true, Voter: true };
@@ -12,7 +14,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   '/v1/agent/self': { Config: { Datacenter: 'dc1' } },
 };
 
-describe('endpoints of Consul', () => {
+describe('endpoints of Consul and Vault', () => {
   const servers: http.Server[] = [];
   afterEach(() => {
     for (const server of servers.splice(0)) server.close().closeAllConnections();
@@ -38,6 +40,30 @@ describe('endpoints of Consul', () => {
       open([consul, other]).memberList({ timeoutMs: 2000 }),
       new RegExp(`not-supported: ${other} does not answer like Consul`),
     );
+  });
+
+  it('does not believe an active node of Vault whose voters have long been silent', async () => {
+    const voters = ['a', 'b', 'c'].map((id) => ({ node_id: id, address: id, voter: true, leader: id === 'a' }));
+    const health = (id: string) => ({ id, healthy: id === 'a', last_contact: '1m', last_term: 2, last_index: 9 });
+    const active = await serve({
+      '/v1/sys/storage/raft/configuration': { data: { config: { servers: voters } } },
+      '/v1/sys/storage/raft/autopilot/state': { data: { servers: { a: health('a'), b: health('b'), c: health('c') } } },
+    });
+    const cluster = openHashicorpCluster('vault', { endpoints: [active], clusterId: null, tls: null });
+    await assert.rejects(cluster.memberList({ timeoutMs: 2000 }), /has lost contact with the majority/);
+  });
+
+  it('joins Vault by the name of its cluster address, if the certificate lacks the advertised one', async () => {
+    const node = await serve({
+      '/v1/sys/leader': { leader_address: 'https://192.0.2.1:8200' },
+      '/v1/sys/storage/raft/join': async (response: http.ServerResponse) => {
+        const { leader_tls_servername: name } = await json(response.req);
+        response.writeHead(name === 'vault-0.internal' ? 200 : 500).end();
+      },
+    });
+    const connection = { endpoints: [node], clusterId: null, tls: null };
+    const list = { members: [{ isLeader: true, addresses: ['vault-0.internal:8201'] }] };
+    assert.equal(await joinRules.vault.introduce({ settings: new Map() }, connection, { connection, list }), null);
   });
 
   describe('a read', () => {

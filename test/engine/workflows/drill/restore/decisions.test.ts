@@ -5,9 +5,17 @@ import { parseAllowedAddress } from '../../../../../src/cli/flags/restore-drill.
 import { observed, unknown } from '../../../../../src/engine/cluster/fact.ts';
 import { judgeHolding, refuseSpares, type SpareFacts } from '../../../../../src/engine/cluster/spares.ts';
 import { UsageError } from '../../../../../src/engine/errors.ts';
+import { endpointState } from '../../../../../src/engine/live/endpoint-state.ts';
 import { parseCutRecord } from '../../../../../src/engine/model/cut-record.ts';
+import { setDataAside } from '../../../../../src/engine/sites/data.ts';
+import { markCopy } from '../../../../../src/engine/sites/data/drill-copy.ts';
+import { listData } from '../../../../../src/engine/sites/data/listing.ts';
+import { findRemains, removeRemains } from '../../../../../src/engine/workflows/drill/restore/clean-up.ts';
 import { drawEntry } from '../../../../../src/engine/workflows/drill/restore/point.ts';
 import { ROOT } from '../../../../helpers/cli.ts';
+import { configuredHosts } from '../../../../helpers/configured-host.ts';
+import { writeFiles } from '../../../../helpers/host-data.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../../helpers/linux-only.ts';
 
 const member = (name: string) => ({ id: `id-${name}`, name, addresses: [`https://${name}:2380`] });
 
@@ -110,5 +118,42 @@ describe('the record beside a cut', () => {
   it('proves nothing if its id could name other changes', () => {
     for (const id of ['', 'drill', '../x', 'drill-2027-01-02-*'])
       assert.equal(parseCutRecord(JSON.stringify({ ...JSON.parse(text), runId: id })), null);
+  });
+});
+
+describe('the clean-up of a target on this machine, behind a stand-in cut', () => {
+  onlyOnLinux(HOST_SCRIPTS);
+  const configure = configuredHosts();
+  const runId = 'drill-2027-01-02-abcd';
+  const COPY = { 'member/snap/db': 'data' };
+
+  async function layCopy() {
+    const server = await configure({ etcd: 'ETCD_DATA_DIR=@/data\n', 'data/member/snap/db': 'blank' }).find('etcd');
+    const { dataDir } = server.data;
+    await setDataAside(server.data, `${runId}-1`);
+    writeFiles(dataDir, COPY);
+    await markCopy(await listData(server.data), runId);
+    const spares = [{ host: 'db-1', dataDir, wasRunning: true, hadFiles: false, journals: [], keyFiles: [] }];
+    const record = JSON.stringify({ format: 1, runId, operator: 'a', startedAt: '2027-01-02T00:00:00Z', spares });
+    const cut = { read: async () => [{ host: 'db-1', hasRemains: true, stands: true, record }], lift: async () => {} };
+    const access = { ask: async () => endpointState('', { state: 'down' }) };
+    return { server, dataDir, targets: { servers: [server], access, cut } };
+  }
+
+  it('refuses data that was put in the place of the copy by hand', async () => {
+    const { dataDir, targets } = await layCopy();
+    assert.equal((await findRemains(targets)).own.length, 1);
+    fs.rmSync(path.join(dataDir, 'member'), { recursive: true });
+    writeFiles(dataDir, COPY);
+    await assert.rejects(findRemains(targets), { rule: 'target-in-use' });
+  });
+
+  it('deletes the copy, and starts a container that ran before', async () => {
+    const { server, targets } = await layCopy();
+    const started: string[] = [];
+    const gate = { admit: async () => [], overwrite: (_, work) => work(), start: async (name) => started.push(name) };
+    const container = { ...server, service: { kind: 'container', release: async () => {} } };
+    await removeRemains(await findRemains(targets), targets, gate, async () => [container], assert.fail);
+    assert.deepEqual([(await listData(server.data)).files, started], [[], ['db-1']]);
   });
 });
