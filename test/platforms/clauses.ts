@@ -8,6 +8,7 @@ import net from 'node:net';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import tls from 'node:tls';
 import { installData, setDataAside, undoDataChange } from '../../src/engine/sites/data.ts';
 import { listData } from '../../src/engine/sites/data/listing.ts';
 import { updateMirror } from '../../src/engine/sites/data/mirror.ts';
@@ -59,14 +60,17 @@ export const CLAUSES: Record<string, (servers: HostServer[]) => Promise<void>> =
   },
 
   async 'carries connections to the server, and tells a closed port from an open one'([{ host, facts }]) {
-    const { hostname, port } = new URL(facts.peerAddresses[0]);
+    const { protocol, hostname, port } = new URL(facts.peerAddresses[0]);
     assert.equal(await host.reach(`${hostname}:9`, 10_000, { toForward: true }), 'closed');
     assert.equal(await host.reach(`${hostname}:${port}`, 10_000, { toForward: true }), 'open');
     const local = new URL(`tcp://${await host.forward(`${hostname}:${port}`)}`);
     const socket = net.connect(Number(local.port), local.hostname);
-    socket.write('GET /version HTTP/1.0\r\n\r\n');
-    // A port with TLS answers this request too, with an error.
-    assert.match(String(await buffer(socket)), /^HTTP\/1\.\d \d{3} /);
+    if (protocol === 'https:') await once(tls.connect({ socket, rejectUnauthorized: false }), 'secureConnect');
+    else {
+      socket.write('GET /version HTTP/1.0\r\n\r\n');
+      assert.match(String(await buffer(socket)), /etcdserver/);
+    }
+    socket.destroy();
   },
 
   'stops, starts and kills a server, twice as well as once, and finds the same server while it is stopped': locked(

@@ -123,6 +123,8 @@ export class PodHost implements Host, Container, Orchestrator {
   }
 
   async close(): Promise<void> {
+    // It may have been used again since it left, and the others must not end the connection before its helper is gone.
+    this.session.hosts.add(this);
     await this.preparing;
     this.closeOwn();
     await this.network.close();
