@@ -41,12 +41,14 @@ describe('recover run through tunnels, with two of three servers stopped', funct
     assert.match(result.error?.message ?? '', /although etcd-3 can connect to etcd-1:22/);
   });
 
-  it('quotes a tunnel that fails, and prints a command that works without it', async () => {
+  it('quotes a tunnel that fails, and prints a command without it, which asks whether the machines are off', async () => {
     await onLaptop('echo "An error occurred (TargetNotConnected)" | tee gone-etcd-1 >gone-etcd-2');
     const { code, error, next, said } = await recoverRun(theBed());
     assert.equal(code, 6, said);
     assert.match(error?.message ?? '', /TargetNotConnected/);
-    await onLaptop(next[0]!);
+    const without = await theBed().laptop(next[0]!);
+    assert.equal(without.code, 4);
+    assert.match(without.stdout + without.stderr, /--host etcd-3 .*--override nodes-unreachable/);
   });
 
   it('rebuilds the cluster through shared connections with two sessions each', async () => {
@@ -59,6 +61,6 @@ describe('recover run through tunnels, with two of three servers stopped', funct
         for _ in $(seq 50); do ssh -M -f -N etcd-$n >>masters.log 2>&1 </dev/null && break; sleep 0.2; done
       done
       mv .ssh/id_ed25519 key`);
-    await assertFullStrength(bed, await previewAndExecute(bed, 'recover', ['--data-on-hosts']), keys);
+    await assertFullStrength(bed, await previewAndExecute(bed, 'recover'), keys);
   });
 });
