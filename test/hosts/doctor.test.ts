@@ -1,4 +1,4 @@
-// A sample of test/hosts/campaigns/troubles-*.test.ts, and the other forms of `doctor` on the same faults.
+// The other forms of `doctor`, on two faults that troubles-*.test.ts leaves to this file.
 import assert from 'node:assert/strict';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { installTool } from './bed/system.ts';

@@ -34,6 +34,13 @@ for (const [product, write] of Object.entries(WRITES) as [keyof typeof WRITES, s
     this.timeout(600_000);
     const bed = useBed({ product });
 
+    if (product === 'native')
+      it('are not reached without the key that issues the certificates of new members', async () => {
+        const { code, stderr } = await bed().cli(['drill', 'run', 'quorum-loss-3', ...bed().hostFlags()]);
+        assert.equal(code, 2, stderr);
+        assert.match(stderr, /--ca-key/);
+      });
+
     it('reach the drilled cluster', async () => {
       const decoy = DECOYS[product];
       const plain = { credentials: false };

@@ -201,7 +201,7 @@ export function describeRestoreDrill(product: Product, depth: 'short' | 'full'):
 
     if (depth === 'short') return;
 
-    it('passes again with the same command, and measures the age of a backup that is no longer fed', async () => {
+    it('measures the age of a backup that is no longer fed', async () => {
       await (product === 'vault' ? shipLease() : ship().then(stopShipping));
       await pause(3000);
       const { rpoMs } = await drill(async () => {

@@ -30,9 +30,8 @@ async function forecastOf(bed: Bed, words: readonly string[], options?: CliOptio
 
 describe('hosts: what a drill and an upgrade of etcd know before and after a change', function () {
   this.timeout(900_000);
-  const bed = useBed({ product: 'etcd' });
+  const bed = useBed({ product: 'etcd', electionMs: 500 });
   const drill = (): string[] => ['drill', 'run', 'quorum-loss-3', ...bed().hostFlags()];
-  beforeEach(() => bed().reset());
 
   it('lists every masked unit, and stops no server', async () => {
     const upgrade = await planRestart(bed(), 'masked.yaml');
@@ -60,54 +59,12 @@ describe('hosts: what a drill and an upgrade of etcd know before and after a cha
     }
     assert.match((await bed().cli(upgrade)).stdout, /obstacle .*masked/);
     assert.deepEqual(await pids(bed()), before);
+    for (const n of [1, 3]) await bed().root(n, 'systemctl unmask etcd');
   });
 
   it('says whether the recovery of a drill will be rehearsed', async () => {
     const { warnings } = await forecastOf(bed(), drill(), { env: { ETCD_BINARY: '/no/etcd' } });
     assert.match(warnings.join(), /The rehearsal will be skipped/);
-  });
-
-  it('refuses a drill whose user could not add the members again', async () => {
-    for (const line of [
-      'user add root:sesame',
-      'user grant-role root root',
-      'role add drills',
-      'role grant-permission drills --prefix readwrite raft-inspector/',
-      'user add driller:sesame',
-      'user grant-role driller drills',
-      'user add idle:sesame',
-      'auth enable',
-    ])
-      await etcdctl(bed(), ...line.split(' '));
-    const as = (user: string) => forecastOf(bed(), drill(), { env: { ETCDCTL_USER: `${user}:sesame` } });
-    const [root, driller, idle] = [await as('root'), await as('driller'), await as('idle')];
-    assert.deepEqual([root.code, root.obstacles], [0, []]);
-    assert.deepEqual([driller.code, driller.obstacles.length], [4, 1]);
-    assert.match(driller.obstacles.join(), /does not let this user change its members/);
-    assert.match(idle.obstacles.join(), /change its members.*keys of the drill cannot be read/);
-  });
-
-  it('restarts all members although no host forwards connections', async () => {
-    for (const n of bed().members)
-      await bed().root(n, 'echo "AllowTcpForwarding no" >>/etc/ssh/sshd_config; systemctl restart ssh');
-    const upgrade = await planRestart(bed(), 'direct.yaml');
-    assert.deepEqual((await forecastOf(bed(), upgrade)).obstacles, []);
-    assert.deepEqual((await forecastOf(bed(), drill())).obstacles, []);
-    assert.equal((await forecastOf(bed(), [...upgrade, '--execute'])).code, 0);
-  });
-
-  it('names the server that an upgrade has left stopped, and the same command starts it', async () => {
-    const upgrade = [...(await planRestart(bed(), 'broken.yaml')), '--execute', '--step'];
-    for (const n of bed().members) await bed().root(n, DROP_IN, '[Service]\nRestart=no\nExecStartPre=/bin/false\n');
-    const { exit, data, next } = envelopeOf<UpgradeReport>(await bed().cli([...upgrade, '--json']));
-    const stopped = `etcd-${(await pids(bed())).findIndex((pid) => pid.trim() === 'MainPID=0') + 1}`;
-    assert.deepEqual([exit.code, data.stopped], [8, [{ name: stopped, state: 'stopped', isStartedByRun: true }]]);
-    assert.match((await bed().cli(upgrade)).stdout, new RegExp(`now +${stopped} is stopped now`));
-
-    for (const n of bed().members) await bed().root(n, DROP_IN, '');
-    const again = await bed().cli((next[0] ?? '').split(' ').slice(1));
-    assert.equal(again.code, 0, again.stdout + again.stderr);
-    await bed().waitHealthy();
   });
 
   it('says which servers a drill has left stopped, and how to remove the stored values', async () => {
@@ -130,6 +87,45 @@ describe('hosts: what a drill and an upgrade of etcd know before and after a cha
     const remove = /^ +remove +(rm .*)$/m.exec(again.stderr)?.[1] ?? assert.fail(again.stderr);
     assert.equal((await bed().laptop(remove)).code, 0);
     assert.doesNotMatch((await bed().cli([...preview, '--execute'])).stderr, /stored values/);
+  });
+
+  it('names the server that an upgrade has left stopped, and the same command starts it, without a tunnel', async () => {
+    for (const n of bed().members)
+      await bed().root(n, 'echo "AllowTcpForwarding no" >>/etc/ssh/sshd_config; systemctl restart ssh');
+    const preview = await planRestart(bed(), 'broken.yaml');
+    for (const words of [preview, drill()]) assert.deepEqual((await forecastOf(bed(), words)).obstacles, []);
+    const upgrade = [...preview, '--execute', '--step'];
+    for (const n of bed().members) await bed().root(n, DROP_IN, '[Service]\nRestart=no\nExecStartPre=/bin/false\n');
+    const { exit, data, next } = envelopeOf<UpgradeReport>(await bed().cli([...upgrade, '--json']));
+    const stopped = `etcd-${(await pids(bed())).findIndex((pid) => pid.trim() === 'MainPID=0') + 1}`;
+    assert.deepEqual([exit.code, data.stopped], [8, [{ name: stopped, state: 'stopped', isStartedByRun: true }]]);
+    assert.match((await bed().cli(upgrade)).stdout, new RegExp(`now +${stopped} is stopped now`));
+
+    for (const n of bed().members) await bed().root(n, DROP_IN, '');
+    const again = await bed().cli((next[0] ?? '').split(' ').slice(1));
+    assert.equal(again.code, 0, again.stdout + again.stderr);
+    await bed().waitHealthy();
+  });
+
+  it('refuses a drill whose user could not add the members again', async () => {
+    await bed().reset();
+    for (const line of [
+      'user add root:sesame',
+      'user grant-role root root',
+      'role add drills',
+      'role grant-permission drills --prefix readwrite raft-inspector/',
+      'user add driller:sesame',
+      'user grant-role driller drills',
+      'user add idle:sesame',
+      'auth enable',
+    ])
+      await etcdctl(bed(), ...line.split(' '));
+    const as = (user: string) => forecastOf(bed(), drill(), { env: { ETCDCTL_USER: `${user}:sesame` } });
+    const [root, driller, idle] = [await as('root'), await as('driller'), await as('idle')];
+    assert.deepEqual([root.code, root.obstacles], [0, []]);
+    assert.deepEqual([driller.code, driller.obstacles.length], [4, 1]);
+    assert.match(driller.obstacles.join(), /does not let this user change its members/);
+    assert.match(idle.obstacles.join(), /change its members.*keys of the drill cannot be read/);
   });
 });
 

@@ -7,7 +7,7 @@ import { readEvents, startClient } from '../backup-helpers.ts';
 import { type Bed, useBed, waitFor } from '../bed/bed.ts';
 import { previewAndExecute } from '../run-helpers.ts';
 
-const SPARES = [4, 5, 6];
+const SPARES = [2];
 const VALUE = 'only-production-has-this';
 const KEPT = [
   'backups',
@@ -23,7 +23,7 @@ const KEPT = [
 describe('the evidence of restores', function () {
   this.timeout(420_000);
   this.bail(true);
-  const theBed = useBed({ product: 'etcd', spares: 3 });
+  const theBed = useBed({ product: 'etcd', hosts: 1, spares: 1 });
   let bed: Bed;
   let passed: DrillRecord;
 
@@ -33,6 +33,8 @@ describe('the evidence of restores', function () {
     return JSON.parse(stdout).data;
   }
   const read = (file: string): string => fs.readFileSync(bed.laptopPath(file), 'utf8');
+  const assertClean = async (): Promise<void> =>
+    assert.equal(await bed.root(2, 'ls -A -I lost+found "$1"; nft list ruleset', bed.installer.dataDir), '');
 
   afterEach(() => {
     // For the picture in the guide, and for the fixture.
@@ -53,17 +55,20 @@ describe('the evidence of restores', function () {
     const follow = ['snapshot', 'follow', ...bed.hostFlags(), '--repo', 'backups', '--format', 'ndjson'];
     const shipper = bed.spawnCli([...follow, '--recipient', await identityToRecipient(identity)]);
     await waitFor('the shipper', async () => readEvents(shipper).length > 1, 60_000);
-    await startClient(bed, 'write', { count: 300 }).ended;
+    await startClient(bed, 'write', { count: 30 }).ended;
 
     const drill = `drill run restore --repo backups ${bed.hostFlags(SPARES).join(' ')} --rto 30m`;
     const run = `${drill} --execute --confirm ${(await type(`${drill} --identity key.txt`, 0)).confirm}`;
     await type(`${run} --identity other.txt --output wrong-key`, 3);
-    await type(
+    await assertClean();
+    const failed: DrillRecord = await type(
       `${run} --identity key.txt --output failed-check`,
       3,
       '--check',
       `etcdctl get secret; exit 1 # ${VALUE}`,
     );
+    assert.deepEqual([failed.rtoMs, failed.restore?.cleanUp.isDone], [null, true]);
+    await assertClean();
     const waiting = ['--identity', 'key.txt', '--check', 'touch checking && sleep 60'];
     const killed = bed.spawnCli([...run.split(' '), ...waiting]);
     await waitFor('the check', async () => fs.existsSync(bed.laptopPath('checking')), 180_000);
@@ -103,7 +108,7 @@ describe('the evidence of restores', function () {
     const flags = ['--repo', 'backups', '--identity', 'key.txt', '--case', 'case'];
     const { code, data, said } = await previewAndExecute(bed, 'restore', flags, SPARES);
     assert.equal(code, 0, said);
-    assert.deepEqual([data.restored?.sha256, data.restored?.keys], [passed.restore?.snapshot?.sha256, 301]);
-    assert.match(read('case/report.html'), /301 keys.*old when the recovery began.*verify: leader.*rehearsal: /s);
+    assert.deepEqual([data.restored?.sha256, data.restored?.keys], [passed.restore?.snapshot?.sha256, 31]);
+    assert.match(read('case/report.html'), /31 keys.*old when the recovery began.*verify: leader.*rehearsal: /s);
   });
 });

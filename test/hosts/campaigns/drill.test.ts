@@ -9,13 +9,14 @@ import {
   etcdMemberIds,
   previewDrill,
 } from '../drill-on-bed.ts';
-import { ownFlags } from '../recover-product.ts';
 
 describe('hosts: a drill on etcd that does not go as planned', function () {
   this.timeout(900_000);
   const bed = useBed({ product: 'etcd' });
+  let isUsed = false;
   beforeEach(async () => {
-    await bed().reset();
+    if (isUsed) await bed().reset();
+    isUsed = true;
     await bed().put('own', 'kept');
   });
 
@@ -97,35 +98,18 @@ describe('hosts: a drill on etcd that does not go as planned', function () {
   });
 });
 
-for (const [product, supervisor, text] of [
-  ['etcd', 'scripts', 'kill: at-once\n'],
-  ['consul', 'systemd', ''],
-  ['nomad', 'systemd', ''],
-  ['vault', 'systemd', ''],
-  ['native', 'systemd', ''],
-] as const)
-  describe(`hosts: the quarterly drill on ${product} under ${supervisor}`, function () {
-    this.timeout(900_000);
-    const bed = useBed({ product, supervisor });
+describe('hosts: the quarterly drill on etcd without systemd', function () {
+  this.timeout(900_000);
+  const bed = useBed({ product: 'etcd', supervisor: 'scripts' });
 
-    if (product === 'native')
-      it('is refused without the key that issues the certificates of the new members', async () => {
-        const { code, stderr } = await bed().cli(['drill', 'run', 'quorum-loss-3', ...bed().hostFlags()]);
-        assert.equal(code, 2, stderr);
-        assert.match(stderr, /--ca-key/);
-      });
-
-    it('recovers every write that the survivor held', async () => {
-      await bed().put('own', 'kept');
-      const { execute } = await previewDrill(bed(), 'quorum-loss-3', ownFlags(bed()), text);
-      const answer = envelopeOf(await bed().cli(execute));
-      // A kill at once may take the last acknowledged writes with it, which misses the objective and fails no check.
-      if (text !== '' && answer.data.rpo.lost !== 0) assert.equal(answer.exit.code, 10, answer.data.problem ?? '');
-      else assertPassed(answer);
-      assert.ok(answer.data.rpo.acknowledged > 0);
-      console.error(
-        `      RTO ${answer.data.rtoMs} ms  lost ${answer.data.rpo.lost} of ${answer.data.rpo.acknowledged}`,
-      );
-      await assertAtFullStrength(bed(), 'own');
-    });
+  it('kills the majority at once, and recovers every write that the survivor held', async () => {
+    await bed().put('own', 'kept');
+    const { execute } = await previewDrill(bed(), 'quorum-loss-3', [], 'kill: at-once\n');
+    const answer = envelopeOf(await bed().cli(execute));
+    // A kill at once may take the last acknowledged writes with it, which misses the objective and fails no check.
+    if (answer.data.rpo.lost === 0) assertPassed(answer);
+    else assert.equal(answer.exit.code, 10, answer.data.problem ?? '');
+    assert.ok(answer.data.rpo.acknowledged > 0);
+    await assertAtFullStrength(bed(), 'own');
   });
+});

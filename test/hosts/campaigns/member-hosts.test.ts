@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { MembershipChangeReport } from '../../../src/cli/cluster/membership-command.ts';
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
+import type { RunReport } from '../../../src/engine/model/run-report.ts';
 import { useBed, waitFor } from '../bed/bed.ts';
 import { failInSwap } from '../failing-swap.ts';
 import { previewAndExecute, type, typedFlags } from '../releases.ts';
@@ -122,19 +123,26 @@ describe('member add and member replace on hosts', function () {
   });
 });
 
-describe('member add beside another Vault', function () {
+describe('a restore and member add beside another Vault', function () {
   this.timeout(240_000);
   const bed = useBed({ product: 'vault', hosts: 1, spares: 2 });
 
-  it('refuses a host whose retry_join names that one, unless it is overridden', async () => {
+  it('refuse a host whose retry_join names that one, unless it is overridden', async () => {
     const tool = (words: string, ...hosts: number[]) =>
       `raft-inspector ${words} ${typedFlags(bed()).replace(/--host \S+/g, '')} ${bed().hostFlags(hosts).join(' ')}`;
-    await bed().root(2, "sed -i '/retry_join {/,/^  }/d' /etc/vault.d/vault.hcl");
     assert.equal((await bed().cli(['snapshot', 'save', ...bed().hostFlags([1]), '-o', 'night.snap'])).code, 0);
-    await previewAndExecute(
-      bed(),
-      tool('recover run --snapshot night.snap --override original-serves --skip-rehearsal', 2),
-    );
+    const restore = 'recover run --snapshot night.snap --skip-rehearsal';
+    assert.match((await type(bed(), tool(restore, 2, 3))).problem, /^original-serves/);
+    const copy = `${restore} --override original-serves`;
+    const joins = await type(bed(), tool(copy, 2, 3));
+    assert.equal(joins.code, 4, joins.said);
+    assert.match(joins.said, /retry_join on vault-3 leads to \S+:8200, where another cluster answers/);
+    const allowed = await type<RunReport>(bed(), tool(`${copy} --override joins-other-cluster`, 2, 3));
+    assert.equal(allowed.code, 0, allowed.said);
+    assert.match(allowed.data.risks.join(), /another cluster answers/);
+
+    await bed().root(2, "sed -i '/retry_join {/,/^  }/d' /etc/vault.d/vault.hcl");
+    await previewAndExecute(bed(), tool(copy, 2));
 
     const refused = await type(bed(), tool('member add vault-3', 2, 3));
     assert.match(refused.problem, /^joins-other-cluster: retry_join on vault-3/, refused.said);

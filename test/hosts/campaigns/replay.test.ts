@@ -1,7 +1,4 @@
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { until } from '../../helpers/lab.ts';
 import { type Bed, useBed } from '../bed/bed.ts';
 import { assertFullStrength, previewAndExecute, recoverRun, writeKeys } from '../run-helpers.ts';
 
@@ -13,14 +10,6 @@ async function fillFirstSegment(bed: Bed): Promise<void> {
   const input = `value("absent") = "${'x'.repeat(1_400_000)}"\n\ndel absent\n\n\n`;
   for (let count = 0; count < 48; count++)
     await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'txn'], { input });
-}
-
-/** The hosts have no Node, so the shipper reads a mirror of the first one's files on the laptop. */
-async function mirror(bed: Bed): Promise<void> {
-  const { code, stderr } = await bed.laptop(
-    'mkdir -p mirror && ssh etcd-1 sudo tar cf - -C /var/lib/etcd member | tar xf - --overwrite -C mirror',
-  );
-  assert.equal(code, 0, stderr);
 }
 
 /** The first segment is removed, as etcd does in time, because a complete log needs no snapshot. */
@@ -42,18 +31,16 @@ async function breakAfterSnapshot(bed: Bed): Promise<Record<string, string>> {
 
 describe('recover run with a replay, on three hosts with etcd', function () {
   this.timeout(400_000);
+  this.bail(true);
   const theBed = useBed({ product: 'etcd', electionMs: 500 });
-  let isUsed = false;
-  beforeEach(async () => {
-    if (isUsed) await theBed().reset();
-    isUsed = true;
-  });
+  let keys: Record<string, string>;
+  before(async () => (keys = await breakAfterSnapshot(theBed())));
 
   it('keeps the writes after the snapshot when all databases are broken, and can be continued and undone', async () => {
     const bed = theBed();
-    const keys = await breakAfterSnapshot(bed);
     const digests = await bed.root(1, DIGESTS);
 
+    assert.equal((await recoverRun(bed, [...SNAPSHOT, '--repo', 'repo'])).code, 2);
     const back = await recoverRun(bed, [...SNAPSHOT, '--replace', 'etcd-1,etcd-2,etcd-3']);
     assert.equal(back.data.situation, 'restore', back.said);
     assert.doesNotMatch(back.data.summary, /replay/);
@@ -72,38 +59,10 @@ describe('recover run with a replay, on three hosts with etcd', function () {
 
   it('salvages those writes if this machine has no etcd, although no file has the address of the member', async () => {
     const bed = theBed();
-    const keys = await breakAfterSnapshot(bed);
+    // The undo has left the broken databases.
+    await bed.laptop('rm -r case-*');
     const result = await previewAndExecute(bed, 'recover', [...SNAPSHOT, '--binary', './missing', '--skip-rehearsal']);
     await assertFullStrength(bed, result, keys);
     assert.deepEqual([result.data.salvage?.result, result.data.oldVoters], ['exact', null]);
-  });
-
-  it('brings back a cluster that has lost all disks from an encrypted repository', async () => {
-    const bed = theBed();
-    const identity = await generateIdentity();
-    fs.writeFileSync(bed.laptopPath('key.txt'), `${identity}\n`);
-    const readShipped = async (): Promise<number> => {
-      const { stdout } = await bed.cli(['snapshot', 'list', '--repo', 'repo', '--json']);
-      return (
-        (JSON.parse(stdout) as { data: { ranges: { lastIndex: number }[] } | null }).data?.ranges[0]?.lastIndex ?? 0
-      );
-    };
-    const before = await writeKeys(bed, 'before', 1);
-    await mirror(bed);
-    const follow = ['snapshot', 'follow', 'mirror', '--repo', 'repo', '--endpoint', bed.endpoint(1)];
-    const shipper = bed.spawnCli([...follow, '--recipient', await identityToRecipient(identity)]);
-    const first = await until('a snapshot', async () => (await readShipped()) || null);
-    const keys = { ...before, ...(await writeKeys(bed, 'after', 1)) };
-    await mirror(bed);
-    await until('the log', async () => (await readShipped()) >= first + 3);
-    await shipper.kill();
-    await Promise.all(bed.members.map((n) => bed.wipe(n)));
-
-    const args = ['--repo', 'repo', '--identity', 'key.txt'];
-    assert.equal((await recoverRun(bed, [...args, ...SNAPSHOT])).code, 2);
-    const result = await previewAndExecute(bed, 'restore', args);
-    await assertFullStrength(bed, result, keys);
-    assert.match(result.data.loss.lines[0] ?? '', /shipped at/);
-    assert.equal((await recoverRun(bed, args)).data.situation, 'healthy');
   });
 });

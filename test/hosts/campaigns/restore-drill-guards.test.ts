@@ -6,12 +6,12 @@ import type { Envelope } from '../../helpers/cli.ts';
 import { type Bed, type Running, useBed, waitFor } from '../bed/bed.ts';
 import { ATTESTED, writeKeys } from '../run-helpers.ts';
 
-const SPARES = [4, 5, 6];
+const SPARES = [4, 5];
 const MARKER = 'only-production-has-this';
 
 describe('the guards of drill run restore', function () {
   this.timeout(600_000);
-  const theBed = useBed({ product: 'etcd', spares: 3 });
+  const theBed = useBed({ product: 'etcd', spares: 2, electionMs: 500 });
   let bed: Bed;
   let keys: Record<string, string>;
   let confirm = '';
@@ -29,6 +29,12 @@ describe('the guards of drill run restore', function () {
     const said = `${args.join(' ')}\n${stderr}\n${stdout}`;
     assert.equal(found, code, said);
     return { ...(JSON.parse(stdout) as Envelope<T>), said };
+  }
+
+  async function drillOnOne(code: number, ...more: string[]): Promise<DrillRecord> {
+    const onOne = drill(['--identity', 'key.txt'], [4]);
+    const word = (await type<{ confirm: string }>(onOne, 0)).data.confirm;
+    return (await type([...onOne, ...more, '--execute', '--confirm', word], code)).data;
   }
 
   const isCut = async (n: number): Promise<boolean> => (await bed.root(n, 'nft list ruleset')).includes('reject');
@@ -60,8 +66,8 @@ describe('the guards of drill run restore', function () {
   before(async () => {
     bed = theBed();
     const { generateIdentity, identityToRecipient } = await import('age-encryption');
-    const [identity, other] = [await generateIdentity(), await generateIdentity()];
-    await bed.client(['sh', '-c', 'echo "$1" >key.txt; echo "$2" >other.txt', 'sh', identity, other]);
+    const identity = await generateIdentity();
+    await bed.client(['sh', '-c', 'echo "$1" >key.txt', 'sh', identity]);
     keys = { ...(await writeKeys(bed, 'kept', 1)), secret: MARKER };
     await bed.put('secret', MARKER);
     const recipient = await identityToRecipient(identity);
@@ -69,7 +75,10 @@ describe('the guards of drill run restore', function () {
   });
 
   it('refuses the hosts of production, and any one of them', async () => {
-    for (const hosts of [[1, 2, 3], [3], [3, 4, 5]]) {
+    for (const hosts of [
+      [1, 2, 3],
+      [3, 4],
+    ]) {
       const { error, data, said } = await type<{ confirm: string }>(drill(['--identity', 'key.txt'], hosts), 4);
       assert.equal(error?.rule, 'target-in-use', said);
       await type(drill(['--identity', 'key.txt', '--execute', '--confirm', data.confirm], hosts), 4);
@@ -90,19 +99,6 @@ describe('the guards of drill run restore', function () {
     await assertClean();
   });
 
-  it('fails with a wrong key, and says so in the history of the repository', async () => {
-    const { data, said } = await type(drill(['--identity', 'other.txt', '--execute', '--confirm', confirm]), 3);
-    assert.equal(data.verdict, 'fail', said);
-    assert.match(await bed.client(['sh', '-c', 'cat repo/history/drill/*.failed.json']), /wrong-key/);
-    await assertClean();
-  });
-
-  it('fails with a failing check, and cleans up', async () => {
-    const { data, said } = await type(confirmed('--check', 'etcdctl get secret | grep -q another-value'), 3);
-    assert.deepEqual([data.verdict, data.rtoMs, data.restore?.cleanUp.isDone], ['fail', null, true], said);
-    await assertClean();
-  });
-
   it('cleans up after Ctrl-C', async () => {
     const running = await startUntilChecking();
     const { code, stderr } = await running.killGroup('SIGINT');
@@ -116,7 +112,7 @@ describe('the guards of drill run restore', function () {
     const { error, said } = await type(confirmed(), 4);
     assert.equal(error?.rule, 'target-in-use', said);
     for (const n of SPARES) assert.ok(await holdsCopy(n));
-    assert.match((await type(drill(['--identity', 'key.txt'], [4]), 0)).said, /also ran on etcd-5 and etcd-6/);
+    assert.match((await type(drill(['--identity', 'key.txt'], [4]), 0)).said, /also ran on etcd-5/);
     for (const n of SPARES) {
       await bed.stopService(n);
       await bed.root(n, 'find "$1" -mindepth 1 -delete', bed.installer.dataDir);
@@ -127,24 +123,20 @@ describe('the guards of drill run restore', function () {
 
   it('keeps data that was put in the place of the copy by hand, and cleans up the hosts that are named', async () => {
     await killWhileChecking();
-    await bed.stopService(6);
+    await bed.stopService(5);
     const replace = 'cd "$1" && mkdir new && cp -a member/snap member/wal new && rm -r member && mv new member';
-    await bed.root(6, replace, bed.installer.dataDir);
-    assert.match((await type(confirmed(), 4)).error?.message ?? '', /there is data on etcd-6 that/);
-    await bed.powerOff(6);
-    const onTwo = drill(['--identity', 'key.txt'], [4, 5]);
-    await type([...onTwo, '--execute', '--confirm', (await type<{ confirm: string }>(onTwo, 0)).data.confirm], 0);
-    await bed.wipe(6);
+    await bed.root(5, replace, bed.installer.dataDir);
+    assert.match((await type(confirmed(), 4)).error?.message ?? '', /there is data on etcd-5 that/);
+    await bed.powerOff(5);
+    await drillOnOne(0);
+    await bed.wipe(5);
     await assertClean();
   });
 
   it('does not call its copy deleted if somebody has removed its cut and its record', async () => {
-    const onOne = drill(['--identity', 'key.txt'], [4]);
-    const word = (await type<{ confirm: string }>(onOne, 0)).data.confirm;
     const remove =
       'rm -r /var/lib/raft-inspector/cut /run/raft-inspector-cut /etc/systemd/system/restore-drill-cut.service';
-    const check = ['--check', `ssh etcd-4 'sudo ${remove}'`];
-    const { restore } = (await type([...onOne, ...check, '--execute', '--confirm', word], 8)).data;
+    const { restore } = await drillOnOne(8, '--check', `ssh etcd-4 'sudo ${remove}'`);
     assert.deepEqual([restore?.cleanUp.isDone, await holdsCopy(4)], [false, true]);
     assert.equal((await bed.tryRoot(4, 'systemctl is-active etcd')).stdout.trim(), 'inactive');
     await bed.wipe(4);
@@ -152,9 +144,7 @@ describe('the guards of drill run restore', function () {
 
   it('cleans up on a host that has no firewall, and says that the cut is not proven', async () => {
     await bed.root(4, 'cd /usr/sbin && rm -f nft iptables* ip6tables*');
-    const onOne = drill(['--identity', 'key.txt'], [4]);
-    const word = (await type<{ confirm: string }>(onOne, 0)).data.confirm;
-    const { restore } = (await type([...onOne, '--execute', '--confirm', word], 0)).data;
+    const { restore } = await drillOnOne(0);
     assert.deepEqual([restore?.cut?.isProven, restore?.cleanUp.isDone, await holdsCopy(4)], [false, true, false]);
     await bed.wipe(4);
   });
@@ -192,8 +182,8 @@ describe('the guards of drill run restore', function () {
     }
     await bed.waitHealthy(SPARES);
     assert.equal((await type(confirmed(), 4)).error?.rule, 'empty-cluster');
-    const { error } = await type(drill(['--override', 'empty-cluster'], [4, 5]), 4);
-    assert.match(error?.message ?? '', /is a member of a cluster with etcd-6/);
+    const { error } = await type(drill(['--override', 'empty-cluster'], [4]), 4);
+    assert.match(error?.message ?? '', /is a member of a cluster with etcd-5/);
     await type(confirmed('--override', 'empty-cluster', '--check', `etcdctl get secret | grep -q ${MARKER}`), 0);
     await bed.waitHealthy(SPARES);
     assert.deepEqual(await bed.readAll(4), {});

@@ -13,17 +13,28 @@ async function run(bed: Bed, env: Record<string, string>, ...flags: string[]) {
   return { code, data, error, said: stderr + stdout };
 }
 
-async function saveAndWipe(bed: Bed, env: Record<string, string> = {}): Promise<void> {
-  const saved = await bed.cli(['snapshot', 'save', ...bed.hostFlags(), '-o', 'backup.snap'], { env });
+async function saveAndWipe(bed: Bed): Promise<void> {
+  await bed.put('key', 'kept');
+  const saved = await bed.cli(['snapshot', 'save', ...bed.hostFlags(), '-o', 'backup.snap']);
   assert.equal(saved.code, 0, saved.stdout + saved.stderr);
   await Promise.all(bed.members.map((n) => bed.wipe(n)));
 }
 
 const SNAPSHOT = ['--snapshot', 'backup.snap'];
 
+/** Changes the settings of the empty host, and restores the backup there. */
+async function restoreAfter(bed: Bed, edit: string): Promise<void> {
+  await bed.root(1, edit);
+  const { confirm } = (await run(bed, {}, ...SNAPSHOT)).data;
+  const { code, said } = await run(bed, {}, ...SNAPSHOT, '--execute', '--confirm', confirm);
+  assert.equal(code, 0, said);
+  await bed.waitHealthy();
+  assert.deepEqual(await bed.readAll(1), { key: 'kept' });
+}
+
 describe('a restore of etcd with authentication', function () {
   this.timeout(400_000);
-  const theBed = useBed({ product: 'etcd' });
+  const theBed = useBed({ product: 'etcd', hosts: 1 });
   const as = (password: string) => ({ ETCDCTL_USER: `root:${password}` });
 
   it('checks the password against the snapshot and the shipped log, and resets it on request', async () => {
@@ -80,7 +91,7 @@ describe('a restore of etcd with authentication', function () {
 
 describe('a restore of Nomad with ACLs', function () {
   this.timeout(400_000);
-  const theBed = useBed({ product: 'nomad' });
+  const theBed = useBed({ product: 'nomad', hosts: 1 });
 
   it('is refused with a token that the backup lacks', async () => {
     const bed = theBed();
@@ -93,11 +104,17 @@ describe('a restore of Nomad with ACLs', function () {
     assert.doesNotMatch(known.data.risks.join('\n'), /token/);
     assert.match(other.error?.message ?? '', /the token is not in the backup/);
   });
+
+  it('finds the address that the settings leave open, and the data directory of the server', async () => {
+    const edit = `cd /etc/nomad.d; sed -i 's/rpc = "10.*/rpc = "{{ GetPrivateIP }}"/' nomad.hcl
+      sed -i 's|^server {|server {\\n  data_dir = "/opt/nomad/data/own"|' server.hcl; install -d -o nomad /opt/nomad/data/own`;
+    await restoreAfter(theBed(), edit);
+  });
 });
 
 describe('a restore of Consul with ACLs', function () {
   this.timeout(400_000);
-  const theBed = useBed({ product: 'consul' });
+  const theBed = useBed({ product: 'consul', hosts: 1 });
 
   it('warns of a token that the backup lacks', async () => {
     const bed = theBed();
@@ -109,11 +126,15 @@ describe('a restore of Consul with ACLs', function () {
     assert.match(other.data.risks.join('\n'), /token is not in the backup/);
     assert.equal((await run(bed, {}, ...SNAPSHOT, '--reset-password')).code, 2);
   });
+
+  it('finds the address that the settings leave open', async () => {
+    await restoreAfter(theBed(), `sed -i '/^bind_addr/d' /etc/consul.d/*.hcl`);
+  });
 });
 
 describe('a restore of Vault', function () {
   this.timeout(400_000);
-  const theBed = useBed({ product: 'vault' });
+  const theBed = useBed({ product: 'vault', hosts: 1 });
 
   it('stops no server if the unsealed copy does not know the token', async () => {
     const bed = theBed();

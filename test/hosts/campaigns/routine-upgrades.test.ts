@@ -42,18 +42,16 @@ describe('hosts: routine work around upgrades of etcd', function () {
       `upgrade plan --soak 0s --to ${await versionIn(bed(), 'old')} -o reboot.yaml --hook-restart ${hook}`,
     );
     assert.equal(planned.code, 0, planned.said);
-    const running = type(bed(), 'raft-inspector upgrade run reboot.yaml --execute');
-    const rebooted: number[] = [];
+    const running = type(bed(), 'raft-inspector upgrade run reboot.yaml --execute --step');
     const isAsked = (n: number) => fs.existsSync(bed().laptopPath(`reboot-etcd-${n}`));
-    while (rebooted.length < 3) {
-      const n = await waitFor('a reboot', () => bed().members.find(isAsked) ?? false, 120_000);
-      fs.rmSync(bed().laptopPath(`reboot-etcd-${n}`));
-      rebooted.push(n as number);
-      await bed().powerOff(n as number);
-      await bed().powerOn(n as number);
-    }
-    const done = await running;
-    assert.deepEqual([done.code, rebooted.toSorted(), bed().members.filter(isAsked)], [0, [1, 2, 3], []], done.said);
+    const n = await waitFor('a reboot', () => bed().members.find(isAsked) ?? false, 120_000);
+    fs.rmSync(bed().laptopPath(`reboot-etcd-${n}`));
+    await bed().powerOff(n);
+    await bed().powerOn(n);
+    const { code, data, said } = await running;
+    const done = data.members.filter(({ isDone }) => isDone).map(({ name }) => name);
+    assert.deepEqual([code, done, bed().members.filter(isAsked)], [0, [`etcd-${n}`], []], said);
+    assert.equal((await type(bed(), 'raft-inspector upgrade abort reboot.yaml --execute')).code, 0);
   });
 
   it('says that a member may stop only while the others are a majority', async () => {

@@ -8,7 +8,7 @@ const DB = '/var/lib/etcd/member/snap/db';
 
 describe('hosts: recover run salvages an etcd whose members are all damaged or lost', function () {
   this.timeout(300_000);
-  const theBed = useBed({ product: 'etcd' });
+  const theBed = useBed({ product: 'etcd', electionMs: 500 });
   const keys = Object.fromEntries(
     Array.from({ length: 24 }, (_, n) => [`key-${n + 10}`, `value ${n + 10};`.repeat(90)]),
   );

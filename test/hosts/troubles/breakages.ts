@@ -1,7 +1,6 @@
 // Ways to break a real server. Each is done to host 3 of a healthy cluster, unless it says otherwise.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { issueMember } from '../../../src/engine/raft/adapters/certificates.ts';
 import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
 import { type Bed, waitFor } from '../bed/bed.ts';
 import { callApi } from '../bed/products/hashicorp.ts';
@@ -12,12 +11,15 @@ export interface Breakage {
   /** The id that `doctor` has to give. */
   readonly cause: string;
   readonly title: string;
+  /** The first one runs before each release, and the others in the soak. Empty if doctor.test.ts has it. */
   readonly products: readonly Troubled[];
   readonly make: (bed: Bed) => Promise<unknown>;
   /** Set if `doctor` is given the addresses of the servers, and no hosts. */
   readonly asksEndpoints?: true;
   /** The part of the repair that is a decision of the operator, and so is printed as a sentence. */
   readonly byHand?: (bed: Bed) => Promise<unknown>;
+  /** Set if only a start follows the remedy. The test then starts the server, in place of `recover run`. */
+  readonly endsAtRemedy?: true;
   /** A check of the cluster that has to fail, although the member list alone looks healthy. */
   readonly fails?: string;
   /** Set if the usual remedy is in place already, so that it must not be printed. */
@@ -33,7 +35,7 @@ export interface Breakage {
 }
 
 const ALL = ['etcd', 'vault', 'consul', 'nomad'] as const;
-const HASHICORP = ['vault', 'consul', 'nomad'] as const;
+const HASHICORP = ['consul', 'vault', 'nomad'] as const;
 
 const PLACES: Record<string, { log: string; pair: string; port: number }> = {
   etcd: { log: 'member/snap/db', pair: '/etc/etcd/member', port: 2380 },
@@ -171,18 +173,21 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'wrong-mode',
     title: 'its database is read-only',
     products: ['etcd', 'nomad'],
+    endsAtRemedy: true,
     make: whileStopped('chmod 400 $db', FAILED),
   },
   {
     cause: 'key-unreadable',
     title: 'its key belongs to root',
     products: ['etcd', 'vault', 'consul'],
+    endsAtRemedy: true,
     make: whileStopped('chown root $pair.key', FAILED),
   },
   {
     cause: 'unit-blocked',
     title: 'its unit is masked',
     products: ['etcd', 'nomad'],
+    endsAtRemedy: true,
     make: whileStopped('systemctl mask $unit'),
   },
   { cause: 'suspended', title: 'it got SIGSTOP', products: ALL, make: (bed) => onHost(bed, 'kill -STOP $pid') },
@@ -194,11 +199,12 @@ export const BREAKAGES: readonly Breakage[] = [
       'mkdir -p /disk; mount --bind $data /disk; umount $data; echo "/disk $data none bind" >>/etc/fstab',
     ),
   },
-  { cause: 'sealed', title: 'it was restarted', products: ['vault'], make: whileStopped(':', /Started vault/) },
+  { cause: 'sealed', title: 'it was restarted', products: [], make: whileStopped(':', /Started vault/) },
   {
     cause: 'recovery-leftover',
     title: 'a peers.json is malformed',
     products: HASHICORP,
+    endsAtRemedy: true,
     make: (bed) =>
       whileStopped(
         'echo "[{" >$(dirname $db)/peers.json; chown $unit $(dirname $db)/peers.json',
@@ -208,14 +214,8 @@ export const BREAKAGES: readonly Breakage[] = [
   {
     cause: 'data-lost',
     title: 'it was emptied and started',
-    products: ['etcd'],
+    products: [],
     make: whileStopped(`${EMPTY}; ${setState('new')}`, /already been bootstrapped/),
-  },
-  {
-    cause: 'data-lost',
-    title: 'it was emptied and set to join',
-    products: ['etcd'],
-    make: whileStopped(`${EMPTY}; ${setState('existing')}`, /truncated, or lost/),
   },
   { cause: 'data-lost', title: 'it was emptied', products: HASHICORP, make: whileStopped(EMPTY) },
   {
@@ -225,30 +225,11 @@ export const BREAKAGES: readonly Breakage[] = [
     make: whileStopped('dd if=/dev/zero of=$db bs=8k count=1 conv=notrunc', FAILED),
   },
   {
-    cause: 'data-damaged',
-    title: 'a value in its log has changed',
-    products: ['etcd'],
-    make: whileStopped(`sed -i 's/value 2/value X/' $data/member/wal/*.wal`, /crc mismatch/),
-  },
-  {
     cause: 'member-removed',
     title: 'it was removed',
     products: ['etcd', 'vault'],
     make: (bed) =>
       makeFollower(bed).then(() => untilLogged(bed, /permanently removed|has been removed/, () => removeThird(bed))),
-  },
-  {
-    cause: 'wrong-join-settings',
-    title: 'it lists too few members',
-    products: ['etcd'],
-    async make(bed) {
-      await readdThird(bed);
-      const cluster = [1, 3].map((n) => `${bed.name(n)}=https://${bed.address(n)}:2380`).join(',');
-      await whileStopped(
-        `${EMPTY}; ${setState('existing')}; sed -i '/^ETCD_INITIAL_CLUSTER=/s#=.*#=${cluster}#' $settings`,
-        /member count is unequal/,
-      )(bed);
-    },
   },
   {
     cause: 'other-cluster',
@@ -261,62 +242,6 @@ export const BREAKAGES: readonly Breakage[] = [
         /cluster ID mismatch/,
       )(bed);
     },
-  },
-  {
-    cause: 'port-in-use',
-    title: 'another program has its port',
-    products: ['etcd', 'nomad'],
-    make: (bed) =>
-      whileStopped(`/usr/sbin/sshd -p ${PLACES[bed.installer.name]!.port} -o PidFile=/run/other.pid`, FAILED)(bed),
-    byHand: (bed) => onHost(bed, 'kill $(cat /run/other.pid)'),
-  },
-  {
-    cause: 'disk-full',
-    title: 'it is stopped, and its disk is full',
-    products: ['etcd'],
-    make: whileStopped('fallocate -l $(df -B1 --output=avail $data | tail -n 1) $data/filler'),
-    byHand: (bed) => onHost(bed, 'rm $data/filler'),
-  },
-  {
-    cause: 'bad-settings',
-    title: 'its settings have an unknown key',
-    products: ['consul', 'nomad'],
-    make: whileStopped(`echo 'colour = "blue"' >$settings/extra.hcl`, FAILED),
-    byHand: (bed) => onHost(bed, 'rm $settings/extra.hcl'),
-  },
-  {
-    cause: 'bad-settings',
-    title: 'it is set to listen on a host name',
-    products: ['etcd'],
-    make: whileStopped(`cp $settings /run/settings; sed -i '/LISTEN_PEER/s#//[^:]*#//etcd-3#' $settings`, FAILED),
-    byHand: (bed) => onHost(bed, 'cat /run/settings >$settings'),
-  },
-  {
-    cause: 'read-only-disk',
-    title: 'its disk has become read-only',
-    products: ['consul'],
-    make: whileStopped('mount -o remount,bind,ro $data', FAILED),
-    byHand: (bed) => onHost(bed, 'mount -o remount,bind,rw $data'),
-  },
-  {
-    cause: 'certificate-expired',
-    title: 'its certificate has expired',
-    products: ['etcd', 'consul'],
-    async make(bed) {
-      const { pair } = PLACES[bed.installer.name]!;
-      const hosts = [bed.name(3), bed.address(3), '127.0.0.1', 'server.dc1.consul'];
-      const old = { days: 1, nowMs: Date.now() - 10 * 86_400_000 };
-      const issued = await issueMember(
-        JSON.parse(bed.secret('authority')),
-        { clusterId: 'staging', memberId: 'old', hosts },
-        old,
-      );
-      await onHost(bed, 'cp -p $pair.crt $pair.key /run');
-      fs.writeFileSync(bed.path(3, `${pair}.crt`), issued.certificatePem);
-      fs.writeFileSync(bed.path(3, `${pair}.key`), issued.privateKeyPem);
-      await whileStopped(':', /tls: \w+ certificate/)(bed);
-    },
-    byHand: (bed) => onHost(bed, 'cp -p /run/$(basename $pair).* $(dirname $pair); systemctl restart $unit'),
   },
   {
     cause: 'cut-off',
@@ -364,12 +289,14 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'out-of-files',
     title: 'its unit allows too few files',
     products: ['etcd'],
+    endsAtRemedy: true,
     make: whileStopped(addToUnit('LimitNOFILE=100'), FAILED),
   },
   {
     cause: 'out-of-files',
     title: 'a later drop-in lowers the limit again',
     products: ['etcd'],
+    endsAtRemedy: true,
     make: whileStopped(
       `${addToUnit('LimitNOFILE=1048576', 'zz-out-of-files')}; ${addToUnit('LimitNOFILE=100', 'zzz')}`,
       FAILED,
@@ -381,6 +308,7 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'no-mlock',
     title: 'it is set to lock its memory',
     products: ['vault'],
+    endsAtRemedy: true,
     make: whileStopped(
       `sed -i '/disable_mlock/s/true/false/' $settings/vault.hcl; ${addToUnit('LimitMEMLOCK=64K')}`,
       FAILED,
@@ -390,18 +318,21 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'privileged-port',
     title: 'it is set to serve DNS on port 53',
     products: ['consul'],
+    endsAtRemedy: true,
     make: whileStopped(`echo 'ports { dns = 53 }' >$settings/dns.hcl`, FAILED),
   },
   {
     cause: 'not-executable',
     title: 'its program was replaced by a download',
     products: ['etcd', 'nomad'],
+    endsAtRemedy: true,
     make: whileStopped('install -m 644 /usr/bin/$unit /usr/bin/new; mv /usr/bin/new /usr/bin/$unit', FAILED),
   },
   {
     cause: 'not-executable',
     title: 'its program is on a mount with noexec',
     products: ['etcd'],
+    endsAtRemedy: true,
     make: whileStopped('mount --bind -o noexec /usr/bin/$unit /usr/bin/$unit', FAILED),
     hasRemedy: true,
     byHand: (bed) => onHost(bed, 'umount /usr/bin/$unit'),
@@ -410,12 +341,13 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'settings-unreadable',
     title: 'root has replaced its settings',
     products: HASHICORP,
+    endsAtRemedy: true,
     make: whileStopped('chown root: $settings/$unit.hcl', FAILED),
   },
   {
     cause: 'gossip-key',
     title: 'its keyring has another key',
-    products: ['consul', 'nomad'],
+    products: ['nomad', 'consul'],
     make: changeKeyring,
   },
   {
@@ -442,6 +374,7 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'id-file-damaged',
     title: 'its node-id is cut off',
     products: ['consul', 'nomad'],
+    endsAtRemedy: true,
     make: whileStopped('truncate -s 9 $(find $data -name node-id)', FAILED),
   },
   {
@@ -483,27 +416,6 @@ export const BREAKAGES: readonly Breakage[] = [
     make: asNewServer(`sed -i '/^datacenter/s/dc1/dc2/' $settings/consul.hcl`, /Consul agent running/),
     byHand: restartAfter(`sed -i '/^datacenter/s/dc2/dc1/' $settings/consul.hcl`),
     fails: 'members',
-  },
-  {
-    cause: 'bad-settings',
-    title: 'it is new, and has a path in leader_ca_cert',
-    products: ['vault'],
-    make: asNewServer(
-      `sed -i s/leader_ca_cert_file/leader_ca_cert/ $settings/vault.hcl`,
-      /failed to .*(challenge|join)/,
-    ),
-    byHand: restartAfter(`sed -i 's/leader_ca_cert =/leader_ca_cert_file =/' $settings/vault.hcl`),
-    fails: 'members',
-  },
-  {
-    cause: 'advertises-loopback',
-    title: 'its cluster_addr is that of the example',
-    products: ['vault'],
-    make: whileStopped(
-      `cp $settings/vault.hcl /run; sed -i '/^cluster_addr/s#//[^:]*#//127.0.0.1#' $settings/vault.hcl`,
-      /Started vault/,
-    ),
-    byHand: restartAfter('cat /run/vault.hcl >$settings/vault.hcl'),
   },
   {
     cause: 'key-wrong',

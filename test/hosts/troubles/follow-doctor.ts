@@ -52,11 +52,8 @@ export function useHealingBed(product: BedOptions['product'], more: Partial<BedO
 }
 
 /** @param meanwhile Further checks of the broken cluster. */
-export async function breakAndRepair(
-  bed: Bed,
-  { cause, title, make, byHand, asksEndpoints, fails, hasRemedy, refusesWrites, staysIdle, says, cleanUp }: Breakage,
-  meanwhile?: () => Promise<void>,
-): Promise<void> {
+export async function breakAndRepair(bed: Bed, breakage: Breakage, meanwhile?: () => Promise<void>): Promise<void> {
+  const { cause, title, make, byHand, asksEndpoints, fails, hasRemedy, refusesWrites, staysIdle, says } = breakage;
   const product = bed.installer.name;
   const keys = await writeKeys(bed, 'kept', 3);
   await make(bed);
@@ -80,7 +77,13 @@ export async function breakAndRepair(
   if (!asksEndpoints) assert.doesNotMatch(JSON.stringify(data), /<hosts>/);
   await meanwhile?.();
   await byHand?.(bed);
-  for (const line of next) await type(bed, line);
+  if (breakage.endsAtRemedy) {
+    assert.match(next.at(-1)!, /^raft-inspector recover run --host \S+$/, said);
+    for (const line of next.slice(0, -1)) await type(bed, line);
+    await bed.startService(3);
+    return bed.waitHealthy();
+  }
+  for (const line of next) await type(bed, line.replace('upgrade run', '$& --soak 0s'));
 
   await bed.waitHealthy();
   for (const n of bed.members) assert.deepEqual(await bed.readAll(n), keys, bed.name(n));
@@ -89,7 +92,7 @@ export async function breakAndRepair(
     const after = await doctor(bed);
     assert.equal(after.data.diagnosis, null, after.said);
   });
-  await cleanUp?.(bed);
+  await breakage.cleanUp?.(bed);
 }
 
 export function describeTroubles(product: Troubled): void {
@@ -98,7 +101,7 @@ export function describeTroubles(product: Troubled): void {
     const theBed = useHealingBed(product === 'kubeadm' ? KUBEADM_INSTALLER : product);
 
     for (const each of [...SYMPTOMS, ...BREAKAGES].filter(({ products }) => products.includes(product)))
-      it(`${each.cause}: ${each.title}${each.byHand ? ', with one step by hand' : ''}`, () =>
+      it(`${each.cause}: ${each.title}${each.products[0] === product ? '' : `, as on ${each.products[0]}`}`, () =>
         breakAndRepair(theBed(), each));
 
     it('finds nothing wrong afterwards', async () => {

@@ -74,9 +74,6 @@ function closedOnLeader(product: 'vault' | 'consul', port: number): Breakage {
   };
 }
 
-const FREEZER = '/sys/fs/cgroup$(systemctl show --value -p ControlGroup $unit)/cgroup.freeze';
-const CHECK = '/etc/systemd/system/$unit.service.d/check.conf';
-
 export const SYMPTOMS: readonly Breakage[] = [
   {
     cause: 'audit-blocked',
@@ -135,25 +132,4 @@ export const SYMPTOMS: readonly Breakage[] = [
   },
   closedOnLeader('vault', 8201),
   closedOnLeader('consul', 8300),
-  {
-    cause: 'no-answer',
-    title: 'its control group is frozen, which no check sees',
-    products: ['etcd'],
-    make: (bed) => makeFollower(bed).then(() => onHost(bed, `echo 1 >${FREEZER}`)),
-    says: /The reason is unknown/,
-    byHand: (bed) => onHost(bed, `echo 0 >${FREEZER}`),
-  },
-  {
-    cause: 'start-failed',
-    title: 'a script of its unit fails with an error that no table knows',
-    products: ['etcd'],
-    async make(bed) {
-      await bed.stopService(3);
-      const line = `ExecStartPre=/bin/sh -c "echo error: the inventory does not list this host; sleep 1; exit 1"`;
-      await onHost(bed, `mkdir -p $(dirname ${CHECK}); printf '%s\\n' '[Service]' '${line}' >${CHECK}`);
-      await onHost(bed, 'systemctl daemon-reload; systemctl reset-failed; systemctl start $unit || :');
-    },
-    says: /the inventory does not list this host[^]*The reason is unknown/,
-    byHand: (bed) => onHost(bed, `rm ${CHECK}; systemctl daemon-reload`),
-  },
 ];

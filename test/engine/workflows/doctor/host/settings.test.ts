@@ -205,6 +205,21 @@ describe('doctor host compares the settings with the data', function () {
     );
   });
 
+  it('settings with which a new Vault starts, but cannot join', async () => {
+    const causeOf = async (address: string, key: string): Promise<string | undefined> => {
+      const join = (n: number): string => `retry_join {\nleader_api_addr = "https://v${n}:1"\n${key} = "/ca.crt"\n}\n`;
+      const { at } = configure({
+        'vault.hcl': `storage "raft" {\npath = "@/data"\n${join(1)}${join(2)}}\ncluster_addr = "https://${address}:8201"\n`,
+      });
+      fs.mkdirSync(at('data'), { recursive: true });
+      const { checks } = await examineHost({ from: at('vault.hcl'), measures: false, ask: async () => null });
+      return checks.find(({ name, cause }) => name === 'settings' && cause !== undefined)?.cause?.id;
+    };
+    assert.equal(await causeOf('v3', 'leader_ca_cert_file'), undefined);
+    assert.equal(await causeOf('127.0.0.1', 'leader_ca_cert_file'), 'advertises-loopback');
+    assert.equal(await causeOf('v3', 'leader_ca_cert'), 'bad-settings');
+  });
+
   it("Consul's old and new keys for TLS, its node_id and bootstrap", async () => {
     const top =
       'server = true\ndata_dir = "@/data"\ndatacenter = "east"\nports {\n server = 18300\n http = -1\n https = 18501\n}\n';

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { unknown } from '../../../../../src/engine/cluster/fact.ts';
 import { command, formatCommand, shellCommand } from '../../../../../src/engine/model/command.ts';
+import { wrong } from '../../../../../src/engine/model/doctor-check.ts';
 import { productNamed } from '../../../../../src/engine/products/index.ts';
 import { diagnose } from '../../../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { judgeServer, readLastRun } from '../../../../../src/engine/workflows/doctor/host/server-checks.ts';
@@ -41,6 +42,34 @@ describe('a message in the log of a server that doctor examines', () => {
         compared += 1;
       }
       assert.ok(compared >= 5, `only ${compared} lines were compared`);
+    });
+
+  for (const [kind, words, cause] of [
+    ['etcd', 'truncated, or lost', 'data-lost'],
+    ['etcd', 'crc mismatch', 'data-damaged'],
+    ['etcd', 'member count is unequal', 'wrong-join-settings'],
+    ['etcd', 'address already in use', 'port-in-use'],
+    ['etcd', 'expected IP in URL', 'bad-settings'],
+    ['consul', 'invalid config key', 'bad-settings'],
+    ['consul', 'read-only file system', 'read-only-disk'],
+    ['nomad', 'unexpected keys', 'bad-settings'],
+  ] as const)
+    it(`is ${cause} where ${kind} has logged "${words}"`, async () => {
+      const lines = fs.readFileSync(`fixtures/logs/${kind}.txt`, 'utf8').split('\n');
+      assert.equal(
+        (
+          await examine(
+            kind,
+            lines.find((line) => line.includes(words))!,
+          )
+        ).cause,
+        cause,
+      );
+    });
+
+  for (const [check, cause] of Object.entries({ ports: 'port-in-use', 'disk-space': 'disk-full' }))
+    it(`is not needed if the check ${check} has failed`, async () => {
+      assert.equal((await examine('etcd', '', { checks: [wrong(check, 'it is taken', 'Free it')] })).cause, cause);
     });
 
   it('names the setting in the diagnosis and in the check', async () => {
