@@ -1,7 +1,7 @@
 import type { Bed } from './bed.ts';
 import type { Disk } from './disk.ts';
 
-/** Sets one product up on the machines of a bed, and talks to it with the product's own client. */
+/** Sets one product up on the machines of a bed, and talks to it without the tool. */
 export interface Installer {
   /** The hosts are called `<name>-1` and so on. */
   readonly name: string;

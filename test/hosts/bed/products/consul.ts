@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import type { Bed } from '../bed.ts';
 import type { Installer } from '../installer.ts';
-import { checkAutopilot, commonParts, installProgram, raftMultiplier } from './hashicorp.ts';
+import { callApi, checkAutopilot, commonParts, installProgram, raftMultiplier } from './hashicorp.ts';
 
 const COMMAND = '/usr/bin/consul agent -config-dir=/etc/consul.d/';
 
@@ -74,10 +74,6 @@ autopilot {
   };
 }
 
-function consulKv(bed: Bed, n: number, words: readonly string[], input = ''): Promise<string> {
-  return bed.client(['consul', 'kv', ...words], { input, env: { CONSUL_HTTP_ADDR: bed.endpoint(n) } });
-}
-
 /** Consul with certificates, gossip encryption and ACLs. `bed.secret('token')` is the management token. */
 export const consulInstaller: Installer = {
   ...commonParts('consul', 8501),
@@ -94,12 +90,17 @@ export const consulInstaller: Installer = {
   },
 
   async put(bed, n, key, value) {
-    await consulKv(bed, n, ['put', key, '-'], value);
+    await callApi(bed, n, `kv/${encodeURI(key)}`, value);
   },
   async readAll(bed, n) {
-    const text = await consulKv(bed, n, ['export']).catch(() => consulKv(bed, n, ['export', '-stale']));
-    const pairs = JSON.parse(text) as { key: string; value: string }[];
-    return Object.fromEntries(pairs.map(({ key, value }) => [key, Buffer.from(value, 'base64').toString()]));
+    const read = (mode: string) =>
+      callApi<{ Key: string; Value: string | null }[]>(bed, n, `kv/?recurse${mode}`).catch((error: Error) => {
+        // This is how Consul says that there are no keys.
+        if (error.message.includes('error: 404')) return [];
+        throw error;
+      });
+    const pairs = await read('').catch(() => read('&stale'));
+    return Object.fromEntries(pairs.map(({ Key, Value }) => [Key, Buffer.from(Value ?? '', 'base64').toString()]));
   },
   checkHealth: checkAutopilot,
 };

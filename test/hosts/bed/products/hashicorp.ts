@@ -50,14 +50,20 @@ export function raftMultiplier(bed: Bed): number {
   return Math.min(10, Math.ceil(bed.electionMs / 1000));
 }
 
-/** Calls the API of host `n` from the laptop, which costs far less than a start of the product's client. */
-export async function callApi<T>(bed: Bed, n: number, route: string, body?: object): Promise<T> {
+/**
+ * Calls the API of host `n` from the laptop, which costs far less than a start of the product's client.
+ * @param body An object is sent as JSON, and a text as it is.
+ */
+export async function callApi<T>(bed: Bed, n: number, route: string, body?: object | string): Promise<T> {
   const tls = ['--cacert', CLIENT_TLS.ca, '--cert', CLIENT_TLS.certificate, '--key', CLIENT_TLS.key];
   const token = bed.secret('token') === '' ? [] : ['-H', `Authorization: Bearer ${bed.secret('token')}`];
-  const write = body === undefined ? [] : ['-X', 'PUT', '-d', JSON.stringify(body)];
+  const write = body === undefined ? [] : ['-X', 'PUT', '--data-binary', '@-'];
+  const input = typeof body === 'object' ? JSON.stringify(body) : (body ?? '');
   const limits = ['--connect-timeout', '5', '--max-time', '60'];
   const url = `${bed.endpoint(n)}/v1/${route}`;
-  const text = await bed.client(['curl', '-sSL', '--fail-with-body', ...limits, ...tls, ...token, ...write, url]);
+  const text = await bed.client(['curl', '-sSL', '--fail-with-body', ...limits, ...tls, ...token, ...write, url], {
+    input,
+  });
   return JSON.parse(text || 'null') as T;
 }
 

@@ -106,11 +106,7 @@ export const nomadInstaller: Installer = {
   },
 
   async put(bed, n, key, value) {
-    const input = JSON.stringify({ Items: { value } });
-    await bed.client(['nomad', 'var', 'put', '-force', '-in', 'json', key, '-'], {
-      input,
-      env: { NOMAD_ADDR: bed.endpoint(n) },
-    });
+    await callApi(bed, n, `var/${key}`, { Items: { value } });
   },
   async readAll(bed, n) {
     const read = <T>(route: string): Promise<T> =>

@@ -140,8 +140,7 @@ export const vaultInstaller: Installer = {
   afterStart: unseal,
 
   async put(bed, n, key, value) {
-    const options = { input: JSON.stringify({ value }), env: { VAULT_ADDR: bed.endpoint(n) } };
-    await bed.client(['vault', 'write', `secret/${key}`, '-'], options);
+    await callApi(bed, n, `secret/${encodeURI(key)}`, { value });
   },
   readAll: async (bed, n) => Object.fromEntries(await readUnder(bed, n, '')),
   async checkHealth(bed, hosts) {
