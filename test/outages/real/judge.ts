@@ -65,6 +65,8 @@ export function isJustified(story: Story, question: string): boolean {
     case 'certain-loss':
     case 'no-source':
       return mayHaveForked(story) || countStruck(story, [...FORGETS, 'baddb', 'off']) > story.size / 2;
+    case 'nodes-unreachable':
+      return countStruck(story, ['off']) > 0;
     case 'name-in-use':
       return countStruck(story, ['rename']) > 0;
     default:
