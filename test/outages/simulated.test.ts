@@ -100,6 +100,10 @@ describe('simulated outages', () => {
     '3/lag:2,write,baddb:1,off:3',
     '3/lag:3,baddb:1,rollback:2',
     '5/remove:2,rollback:5,force:2',
+    '3/lag:3,cut:1,clone:3:1,start:3',
+    '3/rename:2:1,wipe:3',
+    '3/rename:1:3,lag:3',
+    '3/crash:3,wipe:1,wipe:2,start:1,start:2,busy',
   ])
     it(`keeps its promises in the rare story ${story}`, () =>
       keepPromises(24, { story: parseStory(story), events: 0 }));

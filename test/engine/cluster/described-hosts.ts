@@ -38,7 +38,7 @@ const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
    name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
-   stalled failed alone unseen cut earlier unstartable deleted unexamined minutes until`.split(/\s+/),
+   stalled failed alone unseen cut earlier unstartable deleted unexamined minutes until odd`.split(/\s+/),
 );
 
 export class Described {
@@ -238,7 +238,11 @@ export class Described {
       return { outcome: pick.outcome, loss: describeLoss(pick) };
     }
     if (kind === 'salvage') return { best: null, hopeless: [] };
-    if (kind === 'states') return observed(null);
+    if (kind === 'states') {
+      const odd = this.facts.hosts.filter(({ name }) => 'odd' in this.wordsOf(name));
+      const oddEndpoints = odd.map(({ state }) => state?.endpoint);
+      return { ...observed(odd.length === 0 ? null : 'one has other keys than its leader'), oddEndpoints };
+    }
     if (kind === 'leader') return about.hosts.some((host) => 'elects' in this.wordsOf(host));
     if (kind === 'restore') return this.restore(about.rival);
     if (kind === 'rebuild') return forecast(this.first('data') ?? {}, '');

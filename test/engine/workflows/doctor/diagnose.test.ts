@@ -7,6 +7,7 @@ import { logRules } from '../../../../src/engine/products/etcd/log-messages.ts';
 import { logRules as hashicorpRules } from '../../../../src/engine/products/hashicorp/log-messages.ts';
 import { diagnose } from '../../../../src/engine/workflows/doctor/diagnose/diagnose.ts';
 import { findCourse } from '../../../../src/engine/workflows/doctor/diagnose/facts.ts';
+import { findFault } from '../../../../src/engine/workflows/doctor/diagnose/server-fault.ts';
 import { judgeMounts } from '../../../../src/engine/workflows/doctor/host/server-checks.ts';
 import { reasonInLog } from '../../../../src/engine/sites/services/server-log.ts';
 import { scanLastRun } from '../../../../src/engine/workflows/doctor/log/last-run.ts';
@@ -260,6 +261,20 @@ describe('the diagnosis of doctor', () => {
     assert.equal(third({ ...SERVES, member, brokenLinks: ['a does not reach it'] })[0], 'cut-off c');
     assert.equal(third({ ...SERVES, member: { ...member, matchIndex: 40 } })[0], 'cut-off c');
     assert.equal(third({ ...SERVES, member: { id: 'c', isLeader: true, matchIndex: null } })[0], 'no-answer c');
+  });
+
+  it('stops an old member that is cut off from a forced server before it repairs the network', () => {
+    const lastRun = scanLastRun('', logRules, 'listening');
+    const server = { isRunning: true, state: endpointState('', { state: 'no-leader' }), lastRun };
+    const old = {
+      host: 'b',
+      server,
+      checks: [],
+      brokenLinks: ['it does not reach a'],
+      course: { relation: 'removed' },
+    };
+    const list = { leader: 'a', members: [{ id: 'a', role: 'voter', healthy: true }] };
+    assert.match(findFault(old as never, list as never)?.repair ?? '', /Repair the network only afterwards/);
   });
 
   it('does not replace a server that its settings keep out of the cluster', () => {
