@@ -26,6 +26,12 @@ export async function digestOfKeys(bed: Bed, n: number): Promise<string> {
   ]);
 }
 
+/** The hashes of a stopped member's files, and its settings. */
+export function digestsOfFiles(bed: Bed, n: number): Promise<string> {
+  const hashes = 'find member -type f ! -name "*.tmp" | sort | xargs sha256sum';
+  return bed.root(n, `cd /var/lib/etcd; ${hashes}; cat /etc/default/etcd`);
+}
+
 export async function assertNotOnLaptop(bed: Bed, value: string): Promise<void> {
   const found = await bed.tryRoot(LAPTOP, 'grep -rlsF -D skip -e "$1" /home /tmp /var /dev/shm', value);
   assert.equal(found.stdout, '');

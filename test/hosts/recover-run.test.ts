@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import type { Envelope } from '../helpers/cli.ts';
 import { useBed } from './bed/bed.ts';
 import {
   actions,
@@ -11,9 +10,6 @@ import {
   writeKeys,
 } from './run-helpers.ts';
 
-const DIGESTS =
-  'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum; cat /etc/default/etcd';
-
 /** Freezes etcd until 4 s after a client has connected to it. */
 const PAUSE_WHEN_ASKED = `pid=$(systemctl show --value -p MainPID etcd)
 kill -STOP "$pid"
@@ -21,22 +17,23 @@ for _ in $(seq 600); do ss -Hltn 'sport = 2379' | grep -q '^LISTEN *[1-9]' && br
 sleep 4
 kill -CONT "$pid"`;
 
+// Each test leaves a healthy cluster to the next one.
 describe('recover run on three hosts with etcd', function () {
   this.timeout(300_000);
   const theBed = useBed({ product: 'etcd' });
-  let isUsed = false;
-  beforeEach(async () => {
-    if (isUsed) await theBed().reset();
-    isUsed = true;
-  });
+  this.bail(true);
+  let keys: Record<string, string>;
+  before(async () => (keys = await writeKeys(theBed(), 'before', 3)));
 
   it('leaves a healthy cluster alone, and starts servers that are only stopped', async () => {
     const bed = theBed();
-    const keys = await writeKeys(bed, 'before', 1);
     const healthy = await recoverRun(bed, ['--execute']);
     assert.equal(healthy.data.situation, 'healthy', healthy.said);
     await assertFullStrength(bed, healthy, keys);
     assert.equal(fs.existsSync(bed.laptopPath(healthy.data.caseDir)), false);
+    await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'snapshot', 'save', 'backup.db']);
+    const unneeded = await recoverRun(bed, ['--snapshot', 'backup.db']);
+    assert.equal(unneeded.data.situation, 'healthy', unneeded.said);
 
     // The first question to etcd-2 times out, as on a busy host.
     const [, slow] = await Promise.all([bed.root(2, PAUSE_WHEN_ASKED), recoverRun(bed)]);
@@ -48,9 +45,15 @@ describe('recover run on three hosts with etcd', function () {
     await assertFullStrength(bed, started, keys);
   });
 
+  it('starts a stopped host whose majority runs on hosts that were not named', async () => {
+    const bed = theBed();
+    await bed.stopService(3);
+    Object.assign(keys, await writeKeys(bed, 'meanwhile', 1));
+    await assertFullStrength(bed, await previewAndExecute(bed, 'start', ['--case', 'one-host'], [3]), keys);
+  });
+
   it('replaces a member whose data is damaged while the majority serves, and keeps that data', async () => {
     const bed = theBed();
-    const keys = await writeKeys(bed, 'before', 1);
     await bed.stopService(2);
     await bed.root(2, 'rm /var/lib/etcd/member/wal/*.wal; echo mine > /var/lib/etcd/member/note');
     const unconfirmed = await recoverRun(bed, ['--execute', '--yes']);
@@ -60,82 +63,10 @@ describe('recover run on three hosts with etcd', function () {
     assert.deepEqual(actions(result), ['keep', 'rejoin', 'keep']);
     await assertFullStrength(bed, result, keys);
     assert.equal((await bed.root(2, 'find /var/lib/etcd -name note | xargs cat')).trim(), 'mine');
-    await assertSurvivesRestart(bed, keys);
-  });
-
-  it('recovers from the last survivor, and undoes that', async () => {
-    const bed = theBed();
-    const keys = await writeKeys(bed, 'before', 3);
-    await Promise.all([bed.wipe(1), bed.wipe(2)]);
-    await bed.stopService(3);
-    const before = await bed.root(3, DIGESTS);
-
-    const result = await previewAndExecute(bed, 'recover');
-    assert.equal(result.data.source, 'etcd-3');
-    assert.equal(result.data.loss.verdict, 'possible');
-    assert.equal(result.data.events.find(({ step }) => step === 'rehearse')?.status, 'done', result.said);
-    await assertFullStrength(bed, result, keys);
-    assert.match(fs.readFileSync(bed.laptopPath(`${result.data.caseDir}/report.html`), 'utf8'), /etcd-3/);
-    await assertSurvivesRestart(bed, keys);
-
-    const ask = async (verb: string) => {
-      const { code, stdout } = await bed.cli(['recover', verb, '--json']);
-      assert.equal(code, 0, stdout);
-      return JSON.parse(stdout) as Envelope<{ state?: string }>;
-    };
-    assert.deepEqual((await ask('show')).next, ['raft-inspector recover status', 'raft-inspector recover report']);
-    await bed.powerOff(3);
-    const { data, findings, next } = await ask('status');
-    assert.deepEqual(
-      [data.state, findings.map(({ rule }) => rule), next],
-      ['applied', ['host-not-asked'], ['raft-inspector recover report']],
-    );
-    await bed.powerOn(3);
-    await bed.waitHealthy();
-
-    const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
-    assert.equal(refused.code, 7, refused.stdout);
-    const [advice] = (JSON.parse(refused.stdout) as { next: string[] }).next;
-    const undone = await bed.laptop(advice!);
-    assert.equal(undone.code, 0, undone.stdout + undone.stderr);
-    assert.equal(await bed.root(3, DIGESTS), before);
-  });
-
-  it('finishes without hosts that are off, and adds them when they are back with the old cluster', async () => {
-    const bed = theBed();
-    const keys = await writeKeys(bed, 'before', 3);
-    await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
-    const partial = await previewAndExecute(bed, 'recover');
-    assert.equal(partial.code, 8, partial.said);
-    assert.deepEqual(actions(partial), ['missing', 'missing', 'recover']);
-    assert.match(partial.data.risks.join(' '), /etcd-1 and etcd-2 cannot be reached, and may still be running/);
-    const later = await writeKeys(bed, 'later', 3);
-
-    await Promise.all([bed.powerOn(1), bed.powerOn(2)]);
-    const result = await recoverRun(bed, ['--execute', '--confirm', partial.data.confirm]);
-    await assertFullStrength(bed, result, { ...keys, ...later });
-    assert.equal(result.data.situation, 'recover');
-    await assertSurvivesRestart(bed, { ...keys, ...later });
-  });
-
-  it('restores a snapshot when no host has data, and not before', async () => {
-    const bed = theBed();
-    const keys = await writeKeys(bed, 'before', 1);
-    await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'snapshot', 'save', 'backup.db']);
-    const unneeded = await recoverRun(bed, ['--snapshot', 'backup.db']);
-    assert.equal(unneeded.data.situation, 'healthy', unneeded.said);
-
-    await Promise.all([1, 2, 3].map((n) => bed.wipe(n)));
-    const without = await recoverRun(bed);
-    assert.deepEqual([without.code, without.data.situation], [9, 'conflict'], without.said);
-    const result = await previewAndExecute(bed, 'restore', ['--snapshot', 'backup.db']);
-    await assertFullStrength(bed, result, keys);
-    await assertSurvivesRestart(bed, keys);
   });
 
   it('stops at a host of another cluster, until it is told which cluster to keep', async () => {
     const bed = theBed();
-    const keys = await writeKeys(bed, 'before', 1);
     await bed.wipe(3);
     await bed.root(3, `sed -i 's/^\\(ETCD_INITIAL_CLUSTER=.\\?\\)etcd-1=.*,etcd-3=/\\1etcd-3=/' /etc/default/etcd`);
     await bed.startService(3);
@@ -150,5 +81,21 @@ describe('recover run on three hosts with etcd', function () {
     assert.match((await recoverRun(bed)).data.summary, /different clusters/);
 
     await assertFullStrength(bed, await previewAndExecute(bed, 'replace', ['--keep', 'etcd-1']), keys);
+  });
+
+  it('finishes without hosts that are off, and adds them when they are back with the old cluster', async () => {
+    const bed = theBed();
+    await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
+    const partial = await previewAndExecute(bed, 'recover');
+    assert.equal(partial.code, 8, partial.said);
+    assert.deepEqual(actions(partial), ['missing', 'missing', 'recover']);
+    assert.match(partial.data.risks.join(' '), /etcd-1 and etcd-2 cannot be reached, and may still be running/);
+    const later = await writeKeys(bed, 'later', 3);
+
+    await Promise.all([bed.powerOn(1), bed.powerOn(2)]);
+    const result = await recoverRun(bed, ['--execute', '--confirm', partial.data.confirm]);
+    await assertFullStrength(bed, result, { ...keys, ...later });
+    assert.equal(result.data.situation, 'recover');
+    await assertSurvivesRestart(bed, { ...keys, ...later });
   });
 });

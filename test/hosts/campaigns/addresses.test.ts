@@ -33,11 +33,11 @@ async function moveDisk(bed: Bed, from: number, to: number): Promise<void> {
     await bed.root(to, `grep -rl node_id ${settings} | xargs sed -i 's/node_id = .*/node_id = "${bed.name(from)}"/'`);
 }
 
-async function recoverOn(bed: Bed, hosts: readonly number[], keys: Record<string, string>) {
-  const preview = await recoverRun(bed, [...ownFlags(bed), ...ATTESTED], hosts);
+async function recoverOn(bed: Bed, hosts: readonly number[], keys: Record<string, string>, more: string[] = []) {
+  const flags = [...ownFlags(bed), ...ATTESTED, ...more];
+  const preview = await recoverRun(bed, flags, hosts);
   assert.deepEqual([preview.code, preview.data.situation], [0, 'recover'], preview.said);
-  const flags = [...ownFlags(bed), ...ATTESTED, '--execute', '--confirm', preview.data.confirm];
-  const result = await recoverRun(bed, flags, hosts);
+  const result = await recoverRun(bed, [...flags, '--execute', '--confirm', preview.data.confirm], hosts);
   await assertFullStrength(bed, result, keys, hosts);
   await assertSurvivesRestart(bed, keys, hosts);
   return { preview: preview.data, result: result.data };
@@ -48,20 +48,22 @@ for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
     this.timeout(900_000);
     const bed = useBed({ product, spares: 3 });
     const spares = [4, 5, 6];
+    let isUsed = false;
+    beforeEach(async () => {
+      if (isUsed) await bed().reset();
+      isUsed = true;
+    });
 
-    it("recovers from a survivor's disk on a new machine, and warns of the two old voters", async () => {
+    it("recovers from a survivor's disk on a new machine", async () => {
       const keys = await writeKeys(bed(), 'one', 3);
       await bed().readAll(3);
       await Promise.all([1, 2].map((n) => bed().powerOff(n)));
       await moveDisk(bed(), 3, 4);
-      const { preview, result } = await recoverOn(bed(), spares, keys);
+      const { preview } = await recoverOn(bed(), spares, keys);
       assert.match(preview.risks.join('\n'), new RegExp(`The member on ${bed().name(4)} is recorded at`));
-      assert.equal(preview.oldVoters?.voters.length, 2);
-      for (const line of preview.oldVoters.warning) assert.ok(result.risks.includes(line), line);
     });
 
     it('recovers a whole cluster whose addresses have changed, without loss', async () => {
-      await bed().reset();
       const keys = await writeKeys(bed(), 'all', 1);
       await Promise.all(bed().members.map((n) => bed().stopService(n)));
       for (const n of bed().members) await moveDisk(bed(), n, n + 3);
@@ -73,7 +75,7 @@ for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
 
 describe('recover run: a moved disk of etcd', function () {
   this.timeout(900_000);
-  const getBed = useBed({ product: 'etcd', spares: 1 });
+  const getBed = useBed({ product: 'etcd', spares: 1, electionMs: 500 });
 
   it('keeps its committed writes beside two older copies that form a majority', async () => {
     const bed = getBed();
@@ -98,7 +100,7 @@ describe('recover run: a moved disk of etcd', function () {
 
 describe('recover run: a single member of etcd that serves at a new address', function () {
   this.timeout(900_000);
-  const getBed = useBed({ product: 'etcd', hosts: 1, spares: 3 });
+  const getBed = useBed({ product: 'etcd', hosts: 1, spares: 3, electionMs: 500 });
 
   it('takes new members after the member update that the refusal prints', async () => {
     const [bed, hosts] = [getBed(), [2, 3, 4]];
@@ -125,7 +127,7 @@ describe('recover run: a moved disk of Vault, with a template on a host that has
   this.timeout(900_000);
   const getBed = useBed({ product: 'vault', spares: 3 });
 
-  it('asks for --self-address, and recovers at that address', async () => {
+  it('asks for --self-address, recovers at that address, and warns of the two old voters', async () => {
     const [bed, hosts] = [getBed(), [4, 5, 6]];
     const keys = await writeKeys(bed, 'one', 3);
     await bed.waitHealthy();
@@ -141,8 +143,9 @@ describe('recover run: a moved disk of Vault, with a template on a host that has
     const refused = await recoverRun(bed, ownFlags(bed), hosts);
     assert.notEqual(refused.code, 0, refused.said);
     assert.match(refused.data.obstacles?.[0]?.hint ?? '', /^Add --self-address with the peer address of vault-4/);
-    const flags = [...ownFlags(bed), '--self-address', `${bed.address(4)}:8201`];
-    await assertFullStrength(bed, await previewAndExecute(bed, 'recover', flags, hosts), keys, hosts);
-    await assertSurvivesRestart(bed, keys, hosts);
+    const flags = ['--self-address', `${bed.address(4)}:8201`];
+    const { preview, result } = await recoverOn(bed, hosts, keys, flags);
+    assert.equal(preview.oldVoters?.voters.length, 2);
+    for (const line of preview.oldVoters.warning) assert.ok(result.risks.includes(line), line);
   });
 });

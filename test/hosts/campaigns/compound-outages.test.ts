@@ -10,7 +10,6 @@ import { repairNetwork } from '../../outages/real/network.ts';
 import { type Observation, observeUntil, renderObservation } from '../../outages/real/observe.ts';
 import { repairAndJudge } from '../../outages/real/play.ts';
 import { killServer } from '../../outages/real/servers.ts';
-import type { Stage } from '../../outages/real/stage.ts';
 import { typeLine, typeOnHosts } from '../../outages/real/terminal.ts';
 import { parseStory } from '../../outages/story.ts';
 import { waitFor } from '../bed/bed.ts';
@@ -90,25 +89,21 @@ itAfter(
   },
 );
 
-/** Forces an old copy on host 2, which member 1 then follows, although it has applied later writes. */
-async function restoreBesideFollower(stage: Stage): Promise<void> {
-  await playEvents(stage, 'cut:1,restore:2,write');
-  // Member 1 could win an election unless the new history is of a later term than its own log.
-  for (let round = 0; round < 3; round++) await playEvents(stage, 'crash:2,start:2,write');
-  await repairNetwork(stage);
-  const hasJoined = async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1));
-  await waitFor('the follower to join it', hasJoined, 90_000);
-}
-
 // Consul 1.8 has no pre-vote, so there the follower often deposes the forced leader instead.
 itAfter(
   { product: 'nomad' },
   '3/lag:2,lag:3',
-  'finds a follower whose applied entries were overwritten',
+  'finds a follower whose applied entries were overwritten, also when all members look well',
   async (stage) => {
     const { bed } = stage;
     const overwritten = stage.ledger.acknowledged[9]!;
-    await restoreBesideFollower(stage);
+    // An old copy is forced on host 2, which member 1 then follows, although it has applied later writes.
+    await playEvents(stage, 'cut:1,restore:2,write');
+    // Member 1 could win an election unless the new history is of a later term than its own log.
+    for (let round = 0; round < 3; round++) await playEvents(stage, 'crash:2,start:2,write');
+    await repairNetwork(stage);
+    const hasJoined = async () => (await listMembers(stage, 2)).some(({ address }) => address === formatPeer(stage, 1));
+    await waitFor('the follower to join it', hasJoined, 90_000);
     await playEvents(stage, 'busy');
     // A follower that is only behind has other keys too, and that proves nothing.
     const newest = stage.ledger.acknowledged.at(-1)!;
@@ -126,20 +121,15 @@ itAfter(
       return bed.client([...save, '-stale', 'own.snap']).then(() => true);
     });
     assert.ok(gunzipSync(fs.readFileSync(bed.laptopPath('own.snap'))).includes(overwritten));
-    const { verdict, reason, trail } = await repairAndJudge(stage, parseStory('3/lag:2,lag:3,restore:2,busy'));
-    assert.ok(isPassed(verdict), `${verdict}: ${reason} ${trail.join(' ')}`);
+
+    await playEvents(stage, 'wipe:3,start:3');
+    await bed.waitHealthy();
+    const well = await typeOnHosts(stage, 'doctor');
+    assert.equal(well.data?.diagnosis?.cause, 'diverged', well.said);
+    await execute(stage, await typeOnHosts(stage, 'recover run --replace nomad-1'));
+    assert.ok((await observeUntil(stage, 20_000, ({ isWhole }) => isWhole)).isWhole);
   },
 );
-
-itAfter({ product: 'nomad' }, '3/lag:2,lag:3', 'finds different data when all members look well', async (stage) => {
-  await restoreBesideFollower(stage);
-  await playEvents(stage, 'busy,wipe:3,start:3');
-  await stage.bed.waitHealthy();
-  const seen = await observeUntil(stage, 20_000, ({ differs }) => differs);
-  assert.ok(seen.differs, `The story has not made the members differ: ${renderObservation(seen)}`);
-  const doctor = await typeOnHosts(stage, 'doctor');
-  assert.equal(doctor.data?.diagnosis?.cause, 'diverged', doctor.said);
-});
 
 itAfter(
   { product: 'etcd' },
@@ -171,38 +161,9 @@ itAfter(
   },
 );
 
-itAfter(
-  { product: 'etcd', spares: 1 },
-  '3/rename:1:3,lag:3',
-  'does not stop a server that shares the name of the replaced member',
-  async (stage) => {
-    const { id } = (await listMembers(stage, 2)).find(({ address }) => address === formatPeer(stage, 3))!;
-    const hosts = '--host etcd-1,etcd-2,etcd-3,etcd-4';
-    await execute(
-      stage,
-      await typeLine(stage, `raft-inspector member replace ${BigInt(id).toString(16)} etcd-4 ${hosts}`),
-    );
-    assert.ok(await writeKey(stage, 1));
-  },
-);
-
-itAfter(
-  { product: 'vault' },
-  '3/off:1,off:2,crash:3,start:3',
-  'counts the voters that were not named',
-  async (stage) => {
-    const doctor = await typeLine(stage, 'raft-inspector doctor --host vault-3');
-    assert.equal(doctor.data?.diagnosis?.cause, 'majority-lost', doctor.said);
-  },
-);
-
 for (const [product, story] of [
-  ['etcd', '3/lag:3,cut:1,clone:3:1,start:3'],
-  ['etcd', '3/lag:3,clone:3:1,wipe:1,start:3'],
-  ['etcd', '3/rename:2:1,wipe:3'],
   ['etcd', '3/cut:3,baddb:3'],
   ['etcd', '3/slow:1,slow:2,slow:3'],
-  ['consul', '3/off:3,cut:1,force:1,busy'],
   ['nomad', '3/off:3,wipe:2,start:2,cut:1,nolog:1'],
   ['etcd', '3/remove:2,wipe:1,wipe:3'],
   ['consul', '3/remove:2,wipe:1,wipe:3'],

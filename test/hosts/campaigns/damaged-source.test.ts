@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import { type Bed, useBed, waitFor } from '../bed/bed.ts';
-import { assertNotOnLaptop, breakPage, fillEtcd, limitLink, SECRET } from '../data-on-hosts-helpers.ts';
+import { assertNotOnLaptop, breakPage, digestsOfFiles, fillEtcd, limitLink, SECRET } from '../data-on-hosts-helpers.ts';
 import { previewAndExecute, recoverRun } from '../run-helpers.ts';
 
 const DB = '/var/lib/etcd/member/snap/db';
@@ -24,7 +24,7 @@ async function loseMajority(bed: Bed): Promise<void> {
 
 describe('recover run from a source of etcd with damage that only its log shows', function () {
   this.timeout(600_000);
-  const theBed = useBed({ product: 'etcd' });
+  const theBed = useBed({ product: 'etcd', electionMs: 500 });
   const etcdctl = (n: number, ...words: string[]) =>
     theBed().client(['etcdctl', '--endpoints', theBed().endpoint(n), ...words]);
   const readShop = async (n: number) => (await etcdctl(n, 'get', '--prefix', '/registry/shop/')).trim().split('\n');
@@ -79,21 +79,33 @@ describe('recover run from a source of etcd with damage that only its log shows'
     await assertNotOnLaptop(bed, SECRET);
   });
 
-  it('takes a start on a broken page back, and recovers from all of the data with the printed command', async () => {
+  it('meets a broken page in the rehearsal, takes a start on it back, and recovers from all of the data with the printed command', async () => {
     const bed = theBed();
+    await bed.put('secret', SECRET, 3);
     await bed.put('/registry/shop/limit', 'LIMIT=1000', 3);
+    // The first comparison with the log must not reach the broken page.
     await fillEtcd(bed, 3, 12);
     await loseMajority(bed);
     await breakPage(bed, 3);
     await limitLink(bed, '20');
-    const before = await bed.root(3, `sha256sum ${DB}`);
+    const before = await digestsOfFiles(bed, 3);
+    const rehearsed = await previewAndExecute(bed, 'recover');
+    assert.match(rehearsed.error?.message ?? '', /the rehearsal on etcd-3 failed: .*panic/, rehearsed.said);
+    assert.equal(await digestsOfFiles(bed, 3), before);
+    assert.equal(await bed.root(3, 'find /var/lib/etcd -path "*.raft-inspector*" -type f'), '');
+    assert.doesNotMatch((await recoverRun(bed)).said, /were not read/);
+
+    // Without the records of that run, the next one reads only parts again.
+    await bed.laptop('rm -r case-*');
+    await Promise.all(bed.members.map((n) => bed.root(n, 'rm -rf /var/lib/raft-inspector')));
     const failed = await previewAndExecute(bed, 'recover', ['--skip-rehearsal']);
     const last = failed.data.events.at(-1);
     assert.deepEqual([last?.step, last?.status], ['take-back', 'done'], failed.said);
-    assert.equal(await bed.root(3, `sha256sum ${DB}`), before);
+    assert.equal(await digestsOfFiles(bed, 3), before);
     const done = await bed.laptop(failed.next.at(-1)!);
     assert.equal(done.code, 0, done.stdout + done.stderr);
     assert.deepEqual(await readShop(1), ['/registry/shop/limit', 'LIMIT=1000']);
+    await assertNotOnLaptop(bed, SECRET);
   });
 });
 

@@ -1,17 +1,12 @@
 import assert from 'node:assert/strict';
-import crypto from 'node:crypto';
 import fs from 'node:fs';
 import type { Evidence } from '../../../src/engine/model/evidence.ts';
 import { describeStoredValues } from '../../../src/engine/workflows/recover/run/stored-values.ts';
-import { type Bed, LAPTOP, type ProductName, useBed, waitFor } from '../bed/bed.ts';
-import { assertNotOnLaptop, breakPage, digestOfKeys, fillEtcd, limitLink, SECRET } from '../data-on-hosts-helpers.ts';
-import { assertControlPlaneWorks, deploy, KUBEADM_BED, reinstall, revisionOf } from '../kubeadm-helpers.ts';
-import { recover } from '../recover-product.ts';
+import { type Bed, LAPTOP, useBed, waitFor } from '../bed/bed.ts';
+import { assertNotOnLaptop, digestOfKeys, fillEtcd, SECRET } from '../data-on-hosts-helpers.ts';
 import { previewAndExecute, recoverRun, type RunResult } from '../run-helpers.ts';
 
-const FLAG = '--data-on-hosts';
 const FULL_COPY = '--no-data-on-hosts';
-const DIGESTS = 'cd /var/lib/etcd && find member -type f ! -name "*.tmp" | sort | xargs sha256sum';
 
 const DROP_IN =
   'd=/etc/systemd/system/etcd.service.d; mkdir -p $d; printf %s "$1" >$d/test.conf; systemctl daemon-reload';
@@ -22,23 +17,19 @@ async function nextOf(bed: Bed, line: string): Promise<string> {
   return /^Next: (.*)$/m.exec(stdout + stderr)?.[1] ?? assert.fail(stdout + stderr);
 }
 
-function rehearsalOf({ data }: Pick<RunResult, 'data'>) {
-  return data.events.findLast(({ step }) => step === 'rehearse');
-}
-
-describe('recover run with --data-on-hosts on etcd', function () {
+describe('recover run with the data on the hosts of etcd', function () {
   this.timeout(900_000);
-  const theBed = useBed({ product: 'etcd', electionMs: 1000 });
-  let [isUsed, keys] = [false, ''];
-  beforeEach(async () => {
+  this.bail(true);
+  const theBed = useBed({ product: 'etcd', electionMs: 500 });
+  let keys: string;
+  async function loseMajority(): Promise<void> {
     const bed = theBed();
-    if (isUsed) await bed.reset();
-    isUsed = true;
     await bed.put('secret', SECRET, 3);
     await fillEtcd(bed, 3, 4);
     keys = await digestOfKeys(bed, 3);
     await Promise.all([bed.wipe(1), bed.wipe(2)]);
-  });
+  }
+  before(loseMajority);
 
   async function assertRecovered(result: RunResult): Promise<void> {
     assert.deepEqual([result.code, result.data.voters.healthy], [0, 3], result.said);
@@ -46,24 +37,22 @@ describe('recover run with --data-on-hosts on etcd', function () {
     assert.equal(await digestOfKeys(theBed(), 1), keys);
   }
 
-  it('meets damage that it has not read in the rehearsal, and then rebuilds the database from all of the data', async () => {
+  it('leaves no stored value on the laptop if a signal ends the preview', async () => {
     const bed = theBed();
-    // The first comparison with the log must not reach the broken page.
-    await bed.reset();
-    await bed.put('secret', SECRET, 3);
-    await fillEtcd(bed, 3, 12);
-    keys = await digestOfKeys(bed, 3);
-    await Promise.all([bed.wipe(1), bed.wipe(2)]);
-    await limitLink(bed, '20');
-    await bed.stopService(3);
-    await breakPage(bed, 3);
-    const before = await bed.root(3, DIGESTS);
-    const failed = await previewAndExecute(bed, 'recover', [FLAG]);
-    assert.match(failed.error?.message ?? '', /the rehearsal on etcd-3 failed: .*panic/, failed.said);
-    assert.equal(await bed.root(3, DIGESTS), before);
-    assert.equal(await bed.root(3, 'find /var/lib/etcd -path "*.raft-inspector*" -type f'), '');
-    await assertRecovered(await previewAndExecute(bed, 'recover', [FLAG]));
-    await assertNotOnLaptop(bed, SECRET);
+    const caseDir = bed.laptopPath('case-etcd-1');
+    const holdsValues = (): boolean =>
+      fs
+        .readdirSync(caseDir, { recursive: true, encoding: 'utf8' })
+        .some((file) => file.endsWith('snap/db') && fs.readFileSync(`${caseDir}/${file}`).includes('small-7'));
+    for (const signal of ['SIGTERM', 'SIGHUP', 'SIGINT'] as const) {
+      const preview = bed.spawnCli(['recover', 'run', ...bed.hostFlags()]);
+      await waitFor('stored values in the case', holdsValues, 90_000, 5);
+      const { code, stdout } = await preview.killGroup(signal);
+      assert.notEqual(code, 0, stdout);
+      assert.equal(holdsValues(), false, signal);
+      assert.equal(describeStoredValues(caseDir), null, signal);
+      await assertNotOnLaptop(bed, 'filler/4-30');
+    }
   });
 
   it('says in the preview that the disk is too small for the result, or for the rehearsal', async () => {
@@ -85,51 +74,17 @@ describe('recover run with --data-on-hosts on etcd', function () {
     assert.doesNotMatch((await recoverRun(bed)).said, /The rehearsal will be skipped/);
     await leave(150);
     assert.match((await recoverRun(bed)).said, /The rehearsal will be skipped: etcd-3 has .* free/);
-    const result = await previewAndExecute(bed, 'recover', [FLAG]);
-    assert.equal(rehearsalOf(result)?.status, 'skipped');
+    const result = await previewAndExecute(bed, 'recover');
+    assert.equal(result.data.events.findLast(({ step }) => step === 'rehearse')?.status, 'skipped');
     await assertRecovered(result);
-  });
-
-  it('keeps a full copy with --no-data-on-hosts, and prints a command that removes it', async () => {
-    const bed = theBed();
-    const result = await previewAndExecute(bed, 'recover', [FULL_COPY]);
-    await assertRecovered(result);
-    await assert.rejects(assertNotOnLaptop(bed, SECRET));
-    const caseDir = bed.laptopPath(result.data.caseDir);
-    await bed.client([
-      'sh',
-      '-c',
-      describeStoredValues(caseDir)!.removeCommand.replaceAll(caseDir, result.data.caseDir),
-    ]);
-    await assertNotOnLaptop(bed, SECRET);
-    assert.equal(describeStoredValues(caseDir), null);
-    const refused = await bed.cli(['recover', 'undo', '--execute', '--json']);
-    const undone = await bed.laptop((JSON.parse(refused.stdout) as { next: string[] }).next[0]!);
-    assert.equal(undone.code, 0, undone.stdout + undone.stderr);
-  });
-
-  it('leaves no stored value on the laptop if a signal ends the preview', async () => {
-    const bed = theBed();
-    const caseDir = bed.laptopPath('case-etcd-1');
-    const holdsValues = (): boolean =>
-      fs
-        .readdirSync(caseDir, { recursive: true, encoding: 'utf8' })
-        .some((file) => file.endsWith('snap/db') && fs.readFileSync(`${caseDir}/${file}`).includes('small-7'));
-    for (const signal of ['SIGTERM', 'SIGHUP', 'SIGINT'] as const) {
-      const preview = bed.spawnCli(['recover', 'run', ...bed.hostFlags(), FLAG]);
-      await waitFor('stored values in the case', holdsValues, 90_000, 5);
-      const { code, stdout } = await preview.killGroup(signal);
-      assert.notEqual(code, 0, stdout);
-      assert.equal(holdsValues(), false, signal);
-      assert.equal(describeStoredValues(caseDir), null, signal);
-      await assertNotOnLaptop(bed, 'filler/4-30');
-    }
+    await leave(2000);
   });
 
   it('is continued by the Next of recover status, and its plan is refused by the single steps', async () => {
     const bed = theBed();
+    await loseMajority();
     await bed.root(3, DROP_IN, '[Service]\nRestart=no\nExecStartPre=/bin/false\n');
-    const stopped = await previewAndExecute(bed, 'recover', [FLAG]);
+    const stopped = await previewAndExecute(bed, 'recover');
     assert.equal(stopped.data.events.find(({ step }) => step === 'apply')?.status, 'done', stopped.said);
     await bed.root(3, DROP_IN, '');
     const preview = await nextOf(bed, 'raft-inspector recover status');
@@ -159,30 +114,38 @@ describe('recover run with --data-on-hosts on etcd', function () {
   });
 
   for (const [first, second] of [
-    [[], [FULL_COPY]],
     [[FULL_COPY], []],
+    [[], [FULL_COPY]],
   ])
     it(`continues a run ${first!.length > 0 ? 'with' : 'without'} a full copy in the other way`, async () => {
       const bed = theBed();
-      const { confirm } = (await recoverRun(bed)).data;
+      await bed.reset();
+      await loseMajority();
+      const { confirm, caseDir } = (await recoverRun(bed)).data;
       const execute = ['--execute', '--confirm', confirm];
-      const stopped = await recoverRun(bed, [
-        ...first!,
-        ...execute,
-        '--service-start',
-        'false',
-        '--service-stop',
-        'systemctl stop etcd',
-      ]);
+      const failing = ['--service-start', 'false', '--service-stop', 'systemctl stop etcd'];
+      const stopped = await recoverRun(bed, [...first!, ...execute, ...failing]);
       assert.notEqual(stopped.code, 0, stopped.said);
       assert.equal(stopped.data.events.find(({ step }) => step === 'apply')?.status, 'done', stopped.said);
-      await assertRecovered(await recoverRun(bed, [...second!, ...execute]));
+      const done = await bed.cli(['recover', 'run', ...bed.hostFlags(), ...second!, ...execute]);
+      assert.equal(done.code, 0, done.stdout + done.stderr);
+      await bed.waitHealthy();
+      assert.equal(await digestOfKeys(bed, 1), keys);
+      if (first!.length === 0) return;
+
+      // The printed command removes the copy, which an undo does not need.
+      await assert.rejects(assertNotOnLaptop(bed, SECRET));
+      await bed.client(['sh', '-c', /^ +(rm -rf -- .*)$/m.exec(done.stdout)?.[1] ?? assert.fail(done.stdout)]);
+      await assertNotOnLaptop(bed, SECRET);
+      assert.equal(describeStoredValues(bed.laptopPath(caseDir)), null);
+      const undone = await bed.laptop(await nextOf(bed, 'raft-inspector recover undo --execute'));
+      assert.equal(undone.code, 0, undone.stdout + undone.stderr);
     });
 });
 
-describe('recover run with --data-on-hosts and two survivors of etcd', function () {
+describe('recover run with the data on two survivors of etcd', function () {
   this.timeout(900_000);
-  const theBed = useBed({ product: 'etcd', hosts: 5 });
+  const theBed = useBed({ product: 'etcd', hosts: 5, electionMs: 500 });
 
   it('fetches the log of the better one back to where the other ends, and recovers from it', async () => {
     const bed = theBed();
@@ -191,7 +154,7 @@ describe('recover run with --data-on-hosts and two survivors of etcd', function 
     await fillEtcd(bed, 5, 2);
     const keys = await digestOfKeys(bed, 5);
     await Promise.all([1, 2, 3].map((n) => bed.wipe(n)));
-    const result = await previewAndExecute(bed, 'recover', [FLAG]);
+    const result = await previewAndExecute(bed, 'recover');
     assert.deepEqual([result.code, result.data.source], [0, 'etcd-5'], result.said);
     assert.doesNotMatch(result.said, /MaxListenersExceededWarning/);
     const logOf = (host: string): { firstIndex: number; lastIndex: number } => {
@@ -202,45 +165,5 @@ describe('recover run with --data-on-hosts and two survivors of etcd', function 
     assert.ok(ahead.firstIndex < behind.lastIndex, JSON.stringify([ahead, behind]));
     await bed.waitHealthy();
     assert.equal(await digestOfKeys(bed, 4), keys);
-  });
-});
-
-for (const product of ['vault', 'consul', 'nomad', 'native'] satisfies ProductName[])
-  describe(`recover run with --data-on-hosts on ${product}`, function () {
-    this.timeout(900_000);
-    const theBed = useBed({ product });
-
-    it('recovers from the only survivor, and leaves no data on the laptop', async () => {
-      const bed = theBed();
-      const written: Record<string, string> = { secret: SECRET };
-      for (let at = 0; at < 16; at++) written[`filler-${at}`] = crypto.randomBytes(25_000).toString('hex');
-      for (const [key, value] of Object.entries(written)) await bed.put(key, value, 3);
-      await bed.waitHealthy();
-      await Promise.all([bed.wipe(1), bed.wipe(2)]);
-      if (product === 'vault') assert.match((await recoverRun(bed)).said, /of vault\.db were not read/);
-      const report = await recover(bed, 'recover', FLAG);
-      await bed.waitHealthy();
-      assert.deepEqual(await bed.readAll(1), written);
-      assert.equal(describeStoredValues(bed.laptopPath(report.caseDir)), null);
-      await assertNotOnLaptop(bed, SECRET);
-    });
-  });
-
-describe('recover run with --data-on-hosts on a kubeadm control plane', function () {
-  this.timeout(1_800_000);
-  const theBed = useBed(KUBEADM_BED);
-
-  it('rehearses with the program of the container, and raises the revision', async () => {
-    const bed = theBed();
-    await deploy(bed, 3, 'kept');
-    // An empty member that reaches the survivor may take its old place again, and then the cluster has a majority.
-    await bed.cut(3);
-    await Promise.all([reinstall(bed, 1), reinstall(bed, 2)]);
-    await waitFor('the first host to found a cluster', async () => (await revisionOf(bed, 1)) > 150, 180_000, 1000);
-    await bed.reconnect(3);
-    const result = await previewAndExecute(bed, 'recover', [FLAG]);
-    assert.deepEqual([rehearsalOf(result)?.status, rehearsalOf(result)?.host], ['done', 'cp-3'], result.said);
-    await assertControlPlaneWorks(bed, result, ['kept']);
-    assert.ok((await revisionOf(bed, 1)) > 1_000_000_000);
   });
 });

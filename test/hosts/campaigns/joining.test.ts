@@ -29,24 +29,18 @@ describe('joining hosts', function () {
   this.timeout(600_000);
 
   describe('etcd 3.3, which has no learners', () => {
-    const bed = useBed({ product: etcdInstaller('3.3'), supervisor: 'scripts' });
+    const bed = useBed({ product: etcdInstaller('3.3'), supervisor: 'scripts', electionMs: 500 });
 
-    it('grows from one to three, and drops a leftover force-new-cluster', async () => {
-      await loseTwo(bed());
-      for (const n of bed().members) await bed().root(n, 'echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/default/etcd');
-      await recover(bed(), 'recover');
-      await assertSurvivesRestart(bed(), bed().members);
-    });
-
-    it('continues when the voter that it has added did not start, and the cluster has no leader', async () => {
+    it('drops a leftover force-new-cluster, and continues when a new voter did not start and there is no leader', async () => {
       await loseTwo(bed(), 'mv /etc/etcd/member.key /etc/etcd/away.key');
+      for (const n of bed().members) await bed().root(n, 'echo ETCD_FORCE_NEW_CLUSTER=true >>/etc/default/etcd');
       const { confirm } = await run(bed());
       const words = ['recover', 'run', ...bed().hostFlags(), '--execute', '--confirm', confirm];
       assert.match((await bed().cli(words)).stderr, /member\.key/);
       for (const n of [1, 2]) await bed().root(n, 'mv /etc/etcd/away.key /etc/etcd/member.key');
       const { code, stderr } = await bed().cli(words);
       assert.equal(code, 0, stderr);
-      await assertSurvivesRestart(bed(), [1]);
+      await assertSurvivesRestart(bed(), bed().members);
     });
   });
 

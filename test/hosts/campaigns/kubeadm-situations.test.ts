@@ -3,7 +3,6 @@ import { useBed, waitFor } from '../bed/bed.ts';
 import { etcdctl } from '../bed/products/kubeadm.ts';
 import {
   assertControlPlaneWorks,
-  assertNoKeyOnLaptop,
   deploy,
   KUBEADM_BED,
   reinstall,
@@ -30,13 +29,9 @@ describe('a kubeadm control plane, from a laptop without its certificates', func
     return stdout;
   }
 
-  it('is examined and backed up, and restored after all hosts were reinstalled', async () => {
+  it('is restored after all hosts were reinstalled', async () => {
     const bed = theBed();
-    // On a busy machine, one of its checks may rightly find a member slow.
-    assert.match(await waitFor('a healthy report', () => succeed('doctor')), /^HEALTHY/);
-    assert.match(await succeed('member', 'list'), /cp-1[^]*cp-2|cp-2[^]*cp-1/);
     await succeed('snapshot', 'save', '-o', 'backup.db');
-    await assertNoKeyOnLaptop(bed);
     await deploy(bed, 1, 'lost');
 
     await Promise.all(bed.members.map((n) => reinstall(bed, n)));
@@ -45,21 +40,6 @@ describe('a kubeadm control plane, from a laptop without its certificates', func
     await assertControlPlaneWorks(bed, result, ['kept']);
     assert.ok((await revisionOf(bed, 3)) > 1_000_000_000);
     assert.deepEqual(restartedHosts(result), ['cp-1', 'cp-2', 'cp-3']);
-  });
-
-  it('has its first host replaced, which joins again instead of founding a cluster', async () => {
-    const bed = theBed();
-    await bed.wipe(1);
-    const result = await previewAndExecute(bed, 'replace');
-    assert.deepEqual(actions(result), ['join', 'keep', 'keep']);
-    await assertControlPlaneWorks(bed, result, ['kept']);
-
-    // Its manifest no longer founds a cluster, even if the data is lost again.
-    assert.match(await bed.root(1, DIGESTS), /- --initial-cluster-state=existing\n/);
-    await bed.powerOff(1);
-    await bed.powerOn(1);
-    await bed.startService(1);
-    await bed.waitHealthy(bed.members, 240_000);
   });
 
   it('is recovered on a rebooted survivor while two hosts are off, and takes them back', async () => {
@@ -76,14 +56,27 @@ describe('a kubeadm control plane, from a laptop without its certificates', func
     await assertControlPlaneWorks(bed, result, ['kept', 'meanwhile']);
   });
 
-  it('goes back to the old members and manifests with recover undo', async () => {
+  it('is examined, has its first host replaced, and goes back to the old members and manifests after a restore', async () => {
     const bed = theBed();
+    // On a busy machine, one of its checks may rightly find a member slow.
+    assert.match(await waitFor('a healthy report', () => succeed('doctor')), /^HEALTHY/);
+    assert.match(await succeed('member', 'list'), /cp-1[^]*cp-2|cp-2[^]*cp-1/);
+
+    await bed.wipe(1);
+    const replaced = await previewAndExecute(bed, 'replace');
+    assert.deepEqual([replaced.code, actions(replaced)], [0, ['join', 'keep', 'keep']], replaced.said);
+    // Its manifest no longer founds a cluster, even if the data is lost again.
+    assert.match(await bed.root(1, DIGESTS), /- --initial-cluster-state=existing\n/);
+    await bed.waitHealthy(bed.members, 240_000);
+
     const before = await Promise.all(bed.members.map((n) => bed.root(n, DIGESTS)));
     const members = await etcdctl(bed, 1, 'member', 'list');
     await succeed('snapshot', 'save', '-o', 'backup.db');
     await deploy(bed, 1, 'later');
     const result = await previewAndExecute(bed, 'restore', ['--snapshot', 'backup.db', '--replace', 'cp-1,cp-2,cp-3']);
     await assertControlPlaneWorks(bed, result, ['kept']);
+    assert.ok((await revisionOf(bed, 3)) > 1_000_000_000);
+    assert.deepEqual(restartedHosts(result), ['cp-1', 'cp-2', 'cp-3']);
 
     const undone = await bed.cli([
       'recover',

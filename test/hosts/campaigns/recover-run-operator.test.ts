@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { stripVTControlCharacters } from 'node:util';
 import { type Bed, type Running, useBed, waitFor } from '../bed/bed.ts';
-import { etcdctl } from '../drill-on-bed.ts';
-import { previewAndExecute, recoverRun, writeKeys } from '../run-helpers.ts';
+import { assertFullStrength, previewAndExecute, writeKeys } from '../run-helpers.ts';
 
 /** `recover run` without flags, on a terminal of the laptop. */
 class Dialogue {
@@ -87,39 +86,17 @@ describe('recover run with a spare host under systemd', function () {
   this.timeout(600_000);
   const bed = useBed({ product: 'etcd', spares: 1, electionMs: 500 });
 
-  it('says that the unit of the new member is not enabled', async () => {
-    await bed().stopService(1);
-    const { code, data, said } = await previewAndExecute(bed(), 'replace', [], [2, 3, 4]);
-    assert.equal(code, 0, said);
-    assert.match(data.events.find(({ step }) => step === 'join')?.detail ?? '', /etcd\.service is not enabled/);
-  });
-});
-
-describe('recover run on an etcd with authentication', function () {
-  this.timeout(600_000);
-  const bed = useBed({ product: 'etcd', electionMs: 500 });
-  const env = { ETCDCTL_USER: 'root:sesame' };
-  const asRoot = (n: number, ...words: string[]) =>
-    bed().client(['etcdctl', '--endpoints', bed().endpoint(n), ...words], { env });
-  before(async () => {
-    await bed().put('key', 'value', 3);
-    await etcdctl(bed(), 'user', 'add', 'root:sesame');
-    await etcdctl(bed(), 'user', 'grant-role', 'root', 'root');
-    await etcdctl(bed(), 'auth', 'enable');
-    await asRoot(3, 'get', 'key');
-    await Promise.all([bed().wipe(1), bed().wipe(2)]);
-  });
-
-  it('says that it needs a user, and reaches full strength with one', async () => {
-    const preview = await recoverRun(bed());
-    assert.equal(preview.data.situation, 'recover', preview.said);
-    const words = ['recover', 'run', ...bed().hostFlags(), '--execute', '--confirm', preview.data.confirm];
-    const anonymous = await bed().cli(words);
-    assert.equal(anonymous.code, 4, anonymous.stderr);
-    assert.match(anonymous.stderr, /not-authorized[^]*ETCDCTL_USER/);
-    const result = await bed().cli(words, { env });
-    assert.equal(result.code, 0, result.stdout + result.stderr);
-    for (const n of bed().members) assert.equal(await asRoot(n, 'get', 'key'), 'key\nvalue\n');
-    await assert.rejects(etcdctl(bed(), 'get', 'key'), /permission denied/);
+  it('lets it take the place of one that is gone, and says that its unit is not enabled', async () => {
+    const [keys, hosts] = [await writeKeys(bed(), 'before', 3), [2, 3, 4]];
+    await bed().powerOff(1);
+    const result = await previewAndExecute(bed(), 'replace', [], hosts);
+    await assertFullStrength(bed(), result, keys, hosts);
+    assert.match(result.data.events.find(({ step }) => step === 'join')?.detail ?? '', /etcd\.service is not enabled/);
+    // etcd may hang in a graceful stop while it has unsent data for a host that lost its power.
+    await Promise.all(hosts.map((n) => bed().powerOff(n)));
+    await Promise.all(hosts.map((n) => bed().powerOn(n)));
+    await bed().startService(4);
+    await bed().waitHealthy(hosts);
+    assert.deepEqual(await bed().readAll(4), keys);
   });
 });

@@ -226,9 +226,11 @@ describe('the block of a recovered Consul', function () {
   const getBed = useBed({ product: 'consul', spares: 1 });
   const OWN_RULE = 'priority 8 unreachable to 10.77.0.99';
 
+  let cluster: NewCluster;
+  before(() => (cluster = new NewCluster(getBed(), [3])).rebuild('recover'));
+
   it('is set again by the command of doctor after a reload of the firewall', async () => {
     const bed = getBed();
-    await new NewCluster(bed, [3]).rebuild('recover');
     await bed.root(3, 'nft flush ruleset');
     const { code, cause, next, said } = await askDoctor(bed, [3]);
     assert.deepEqual([code, cause], [3, 'block-uneven'], said);
@@ -237,33 +239,29 @@ describe('the block of a recovered Consul', function () {
     assert.equal((await askDoctor(bed, [3])).check.ok, true);
   });
 
-  it('is lifted by member add only for the host that it adds, together with a rule of 0.5.0', async () => {
-    const bed = getBed();
-    await bed.reset();
-    await new NewCluster(bed, [3]).rebuild('recover');
-    await bed.root(3, `ip rule add ${OWN_RULE}; ip rule add priority 7 unreachable to ${bed.address(1)}`);
-    const keys = await bed.readAll(3);
-    await bed.powerOn(1, { services: false });
-    const add = ['member', 'add', bed.name(1), ...bed.hostFlags([1, 3])];
-    const preview = (await bed.cli(add)).stdout.replaceAll(/\s+/g, ' ');
-    assert.match(preview, /Lift its block as an old voter on consul-3\..* Block the old voters /);
-    assert.match(await runNext(bed, add), /Its block as an old voter was lifted on consul-3\./);
-    for (const n of [1, 3]) assert.deepEqual(await blockedOn(bed, n), [bed.address(2)]);
-    assert.deepEqual((await bed.root(3, 'ip rule')).match(/[\d.]+(?= unreachable)/g), ['10.77.0.99']);
-    await bed.waitHealthy([1, 3]);
-    assert.deepEqual(await bed.readAll(1), keys);
-  });
-
   it('lets a member join while the old majority serves at the addresses of its retry_join', async () => {
     const bed = getBed();
-    await bed.reset();
-    const cluster = new NewCluster(bed, [3]);
-    await cluster.rebuild('recover');
     await Promise.all([switchOn(bed, 1), switchOn(bed, 2)]);
     await bed.put('old', 'the old cluster serves', 1);
     cluster.hosts.push(4);
     await runNext(bed, ['member', 'add', bed.name(4), ...bed.hostFlags(cluster.hosts)]);
     await cluster.assertUndisturbed('later');
+  });
+
+  it('is lifted by member add only for the host that it adds, together with a rule of 0.5.0', async () => {
+    const bed = getBed();
+    await Promise.all([bed.powerOff(1), bed.powerOff(2)]);
+    await bed.root(3, `ip rule add ${OWN_RULE}; ip rule add priority 7 unreachable to ${bed.address(1)}`);
+    const keys = await bed.readAll(3);
+    await bed.powerOn(1, { services: false });
+    const add = ['member', 'add', bed.name(1), ...bed.hostFlags([1, 3, 4])];
+    const preview = (await bed.cli(add)).stdout.replaceAll(/\s+/g, ' ');
+    assert.match(preview, /Lift its block as an old voter on consul-3 and consul-4\..* Block the old voters /);
+    assert.match(await runNext(bed, add), /Its block as an old voter was lifted on consul-3 and consul-4\./);
+    for (const n of [1, 3, 4]) assert.deepEqual(await blockedOn(bed, n), [bed.address(2)]);
+    assert.deepEqual((await bed.root(3, 'ip rule')).match(/[\d.]+(?= unreachable)/g), ['10.77.0.99']);
+    await bed.waitHealthy([1, 3, 4]);
+    assert.deepEqual(await bed.readAll(1), keys);
   });
 
   it('is lifted by recover undo, so that the old cluster gets its member back', async () => {
