@@ -96,6 +96,18 @@ describe('the helper of a running server', () => {
     );
   });
 
+  it('is deleted by force only after it has ended, because a kubelet can crash otherwise', async () => {
+    const events: string[] = [];
+    const { helper, helpers, workload } = await helperWith('', '');
+    await helper.open();
+    workload.api.delete = async (_kind, name, options) => {
+      events.push(options?.gracePeriodSeconds === 0 ? 'force' : 'ask');
+      setTimeout(() => helpers.delete(name) && events.push('end'));
+    };
+    await helper.remove();
+    assert.deepEqual(events, ['ask', 'end', 'force']);
+  });
+
   it('waits for a slow node that is ready, and gives up a lost one without advising its deletion', async () => {
     const waitOn = async (node: string): Promise<boolean> => {
       const { helper, helpers } = await helperWith('', '', { node });
