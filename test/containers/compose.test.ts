@@ -11,6 +11,15 @@ import { answerOf, assertExit, recover, useContainers } from './bed/use-bed.ts';
 
 const LISTEN = ['--listen-client-urls=http://0.0.0.0:2379', '--advertise-client-urls=http://localhost:2379'];
 
+/** Like the entry point of Consul's newer images, it gives away only the top of the data directory, and leaves root. */
+const CONSUL_ENTRY_POINT = `#!/bin/sh
+shift
+directory=\${CONSUL_DATA_DIR:-/consul/data}
+chown 100:1000 "$directory"
+client=$(ip -o -4 addr list "$CONSUL_CLIENT_INTERFACE" | awk '{ print $4 }' | cut -d / -f 1)
+exec start-stop-daemon -S -c 100:1000 -x /bin/consul -- agent -data-dir="$directory" -client="$client" "$@"
+`;
+
 interface Examined {
   readonly diagnosis: Diagnosis | null;
   readonly hosts: { dataDir: string | null; checks: DoctorCheck[] }[];
@@ -107,6 +116,38 @@ describe('the containers of compose files', function () {
     const start = script('/start.sh', 'cd /state', `exec etcd --name one ${LISTEN.join(' ')}`);
     await run('scripted', start, volume('/state'), '--entrypoint=/start.sh', IMAGES.bitnami);
     await saveAndRestore('scripted', ETCD, '/state/one.etcd');
+  });
+
+  it('finds Consul through its variables and -hcl, and restores it into a new bind mount', async function () {
+    const program = hashicorpBinary('consul');
+    skipWithout(this, 'missing' in program ? program.missing : null);
+    fs.writeFileSync(bed().file('entry-point'), CONSUL_ENTRY_POINT, { mode: 0o755 });
+    await machine().engine('network', 'create', '--subnet=172.30.0.0/24', 'consul');
+    const create = () =>
+      machine().engine(
+        'create',
+        '--name=consul',
+        '--network=consul',
+        '--ip=172.30.0.5',
+        `--volume=${bed().file('entry-point')}:/usr/local/bin/docker-entrypoint.sh:ro`,
+        `--volume=${fs.mkdtempSync(bed().file('data-'))}:/state`,
+        '--env=CONSUL_DATA_DIR=/state',
+        '--env=CONSUL_CLIENT_INTERFACE=eth0',
+        ...bed().programMounts,
+        IMAGES.consul,
+        ...['agent', '-server', '-bootstrap-expect=1', '-node=one', '-bind=172.30.0.5', '-disable-host-node-id'],
+        '-hcl=ports { http = 8600, dns = -1 } disable_update_check = true',
+      );
+    const ask = (...words: string[]) => machine().run('curl', '-sf', ...words, 'http://172.30.0.5:8600/v1/kv/key?raw');
+    await create();
+    await machine().engine('start', 'consul');
+    await waitFor('a write', () => ask('-X', 'PUT', '-d', 'kept'), 60_000, 500);
+    await answerOf(bed(), ['snapshot', 'save', '--container', 'consul', '--output', 'consul.snap'], machine());
+    await machine().engine('rm', '--force', 'consul');
+
+    await create();
+    await recover(bed(), ['--container', 'consul', '--snapshot', 'consul.snap'], machine());
+    assert.equal(await ask(), 'kept');
   });
 
   it('recovers a Consul that listens only on its loopback, and whose address then goes to another server', async function () {

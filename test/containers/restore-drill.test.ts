@@ -136,37 +136,22 @@ for (const engine of ['docker', 'podman'] as const)
       assert.deepEqual(await engineState(machine()), before);
     });
 
-    it('passes twice on containers that were only created, and sends nothing to production', async () => {
+    it('passes on containers that were only created, and sends nothing to production', async () => {
       const [before, count] = [await engineState(machine()), await countStrangers(machine(), production)];
-      for (const _ of [1, 2]) {
-        await pass(bed(), command);
-        assert.equal(await machine().run('find', ...(await listVolumes(machine(), scratch)), '-type', 'f'), '');
-        assert.deepEqual(await engineState(machine()), before);
-        assert.equal(await machine().engine('ps', '--quiet', '--filter=name=spare'), '');
-      }
+      await pass(bed(), command);
+      assert.equal(await machine().run('find', ...(await listVolumes(machine(), scratch)), '-type', 'f'), '');
+      assert.deepEqual(await engineState(machine()), before);
+      assert.equal(await machine().engine('ps', '--quiet', '--filter=name=spare'), '');
       assert.equal(await count(), 0);
     });
 
-    it('passes twice on an empty cluster that runs, which serves again afterwards', async () => {
+    it('keeps the cut after a kill and a restart, and the same command gives a running cluster back', async () => {
       await machine().engine('start', ...scratch.names.split(','));
       const assertEmpty = async (): Promise<void> => {
         for (const member of scratch.members)
           assert.equal(await waitFor('the empty cluster', () => scratch.countKeys(member)), 0);
       };
       await assertEmpty();
-      const [before, count] = [await engineState(machine()), await countStrangers(machine(), production)];
-      for (const _ of [1, 2]) {
-        await pass(bed(), command);
-        await assertEmpty();
-        assert.equal(await findMarker(), '');
-        assert.deepEqual(await engineState(machine()), before);
-      }
-      assert.equal(await count(), 0);
-      assert.deepEqual(await reachedFrom(machine(), 'spare-1', [peerPort]), [peerPort]);
-      assert.notEqual(await count(), 0, 'the counter rises without the cut');
-    });
-
-    it('keeps the cut after a kill and a restart, and cleans up with the same command', async () => {
       const [before, count] = [await engineState(machine()), await countStrangers(machine(), production)];
       await killWhileChecking();
       await machine().engine('restart', '--time=0', 'spare-1');
@@ -175,8 +160,11 @@ for (const engine of ['docker', 'podman'] as const)
         [],
       );
       await pass(bed(), command);
+      await assertEmpty();
       assert.deepEqual([await findMarker(), await count()], ['', 0]);
       assert.deepEqual(await engineState(machine()), before);
+      assert.deepEqual(await reachedFrom(machine(), 'spare-1', [peerPort]), [peerPort]);
+      assert.notEqual(await count(), 0, 'the counter rises without the cut');
     });
 
     it('gives the containers of a killed drill to a real recovery, with their networks', async () => {

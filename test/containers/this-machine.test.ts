@@ -19,67 +19,43 @@ for (const engine of ['docker', 'podman'] as const)
       await cluster?.remove();
       cluster = undefined;
     });
-    const startEtcd = async (stem: string): Promise<EtcdContainers> =>
-      (cluster = await new EtcdContainers(bed(), await onOneMachine(machine(), stem, 2379)).start());
 
-    it('recovers etcd after two of three volumes were emptied, and undoes that', async () => {
-      const etcd = await startEtcd('etcd');
-      const [first, second, survivor] = etcd.members;
-      const [containers, ids] = [await listContainers(), await etcd.memberIds(survivor!)];
-      assertExit(await cli('member', 'list', '--container', etcd.names).ended, 0);
-      await etcd.lose(first!);
-      await etcd.lose(second!);
-
-      const preview = await recover(bed(), ['--container', etcd.names], machine());
-      assert.equal(preview.data.source, 'etcd-3');
-      assert.match(JSON.stringify(preview.next), /recover run --container etcd-1,etcd-2,etcd-3 --execute/);
-      await etcd.assertWhole();
-      assert.deepEqual(await listContainers(), containers);
-
-      await undo(bed(), preview.data.caseDir, machine());
-      await etcd.awaitCampaignAmong(survivor!, ids);
-      assert.deepEqual(await listContainers(), containers);
-    });
-
-    it('recovers Vault after two of three volumes were emptied', async function () {
-      const program = hashicorpBinary('vault');
-      skipWithout(this, 'missing' in program ? program.missing : null);
-      cluster = await new VaultContainers(bed(), await onOneMachine(machine(), 'vault', 8200)).start();
-      const containers = await listContainers();
-      await cluster.lose(cluster.members[0]!);
-      await cluster.lose(cluster.members[1]!);
-
-      const preview = await recover(bed(), ['--container', cluster.names, ...cluster.flags], machine());
-      assert.equal(preview.data.source, 'vault-3');
-      await cluster.assertWhole();
-      assert.deepEqual(await listContainers(), containers);
-    });
-
-    it('follows the log of Vault through its own containers, also after one is lost', async function () {
+    it('follows the log of Vault after one volume is lost, and recovers it after a second', async function () {
       const program = hashicorpBinary('vault');
       skipWithout(this, 'missing' in program ? program.missing : null);
       cluster = await new VaultContainers(bed(), await onOneMachine(machine(), 'followed', 8200)).start();
       const containers = await listContainers();
       const words = ['--container', cluster.names, '--token-file', bed().file('token'), '--repo', bed().file('repo')];
       const shipper = cli('snapshot', 'follow', ...words, '--verbose');
+      const left = [...cluster.members];
       try {
         await shipper.waitForOutput(/"reason":"first"/);
-        await cluster.lose(cluster.members.find(({ container }) => shipper.stdout.includes(container))!);
+        const followed = left.findIndex(({ container }) => shipper.stdout.includes(container));
+        await cluster.lose(left.splice(followed, 1)[0]!);
         await shipper.waitForOutput(/"reading"[^]*"reading"[^]*"shipped"/);
         assert.deepEqual(await listContainers(), containers);
       } finally {
         await shipper.kill('SIGTERM');
       }
       assertExit(await cli('snapshot', 'verify', '--repo', bed().file('repo')).ended, 0);
+
+      await cluster.lose(left[0]!);
+      const preview = await recover(bed(), ['--container', cluster.names, ...cluster.flags], machine());
+      assert.equal(preview.data.source, left[1]!.container);
+      await cluster.assertWhole();
+      assert.deepEqual(await listContainers(), containers);
     });
 
-    it('keeps a second operator out, and finishes a run that was killed', async () => {
-      const etcd = await startEtcd('killed');
-      const containers = await listContainers();
+    it('keeps a second operator out, finishes a recovery of etcd that was killed, and undoes it', async () => {
+      const etcd = await new EtcdContainers(bed(), await onOneMachine(machine(), 'killed', 2379)).start();
+      cluster = etcd;
+      const [containers, ids] = [await listContainers(), await etcd.memberIds(etcd.members[1]!)];
       await etcd.lose(etcd.members[0]!);
       await etcd.lose(etcd.members[2]!);
       const run = ['recover', 'run', '--container', etcd.names];
-      const { data } = await answerOf(bed(), run, machine());
+      const { data, next } = await answerOf(bed(), run, machine());
+      assert.equal(data.source, 'killed-2');
+      assert.match(next.join(), /recover run --container killed-1,killed-2,killed-3 --execute/);
       const execute = [...run, '--execute', '--confirm', data.confirm];
 
       const running = cli(...execute);
@@ -97,27 +73,11 @@ for (const engine of ['docker', 'podman'] as const)
 
       assert.equal((await answerOf(bed(), execute, machine())).data.state, 'done');
       await etcd.assertWhole();
-    });
 
-    if (engine === 'docker')
-      it('uses published ports if the machine is not the gateway of the containers, as with Docker Desktop', async () => {
-        const etcd = await startEtcd('far');
-        const facts = await machine().engine(
-          'network',
-          'inspect',
-          '--format={{.Id}} {{(index .IPAM.Config 0).Gateway}}',
-          'far',
-        );
-        const [id, gateway] = facts.trim().split(' ');
-        const bridge = ['dev', `br-${id!.slice(0, 12)}`];
-        await machine().run('ip', 'address', 'delete', `${gateway}/16`, ...bridge);
-        await machine().run('ip', 'address', 'add', `${gateway}00/16`, ...bridge);
-        await etcd.lose(etcd.members[1]!);
-        await recover(bed(), ['--container', etcd.names], machine());
-        // The answers to this test's own requests go through the gateway.
-        await machine().run('ip', 'address', 'add', `${gateway}/16`, ...bridge);
-        await etcd.assertWhole();
-      });
+      await undo(bed(), data.caseDir, machine());
+      await etcd.awaitCampaignAmong(etcd.members[1]!, ids);
+      assert.deepEqual(await listContainers(), containers);
+    });
 
     it('explains what is wrong with a container, and changes nothing', async () => {
       const etcd = ['/usr/local/bin/etcd', '--data-dir=/data', '--listen-client-urls=http://0.0.0.0:2379'];

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import type { RunReport } from '../../src/engine/model/run-report.ts';
 import type { Envelope } from '../helpers/cli.ts';
@@ -33,6 +34,16 @@ export class Operator {
     await workload.write(50);
     await workload.waitHealthy();
     return new Operator(bed, workload);
+  }
+
+  /** Gives etcd so much data that a recovery reads only a part at first, and compares the rest on the pod's kept files. */
+  async fillEtcd(): Promise<void> {
+    for (let n = 0; n < 12; n++) {
+      const put = { key: btoa(`filler/${n}`), value: randomBytes(300_000).toString('base64') };
+      await this.workload.call(0, '/v3/kv/put', put);
+    }
+    for (let n = 0; n < 4; n++) await this.workload.write(1);
+    await this.workload.waitHealthy();
   }
 
   /** Starts a command on the StatefulSet. */
@@ -133,4 +144,8 @@ export async function whileWriting<T>({ workload }: Operator, work: () => Promis
     isOver = true;
     await writing;
   }
+}
+
+export function assertCompared({ events }: RunReport): void {
+  assert.match(events.find(({ step }) => step === 'compare')?.detail ?? 'no comparison', /agree with entries/);
 }

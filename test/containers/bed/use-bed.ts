@@ -48,3 +48,12 @@ export async function undo(bed: ContainerBed, caseDir: string, on?: Machine): Pr
   const { data } = await answerOf<{ confirm: string }>(bed, words, on);
   await answerOf(bed, [...words, '--execute', '--confirm', data.confirm], on);
 }
+
+/** Runs doctor, checks its diagnosis and its first command, and types that command where doctor ran. */
+export async function repair(bed: ContainerBed, flags: string[], cause: string, command: RegExp, on?: Machine) {
+  const { stdout } = await bed.spawnCli(['doctor', ...flags, '--json'], on).ended;
+  const { data, next } = JSON.parse(stdout) as { data: { diagnosis: { cause: string } | null }; next: string[] };
+  assert.equal(data.diagnosis?.cause, cause, stdout);
+  assert.match(next[0] ?? '', command);
+  assertExit(await bed.spawnShell(next[0]!, on).ended, 0);
+}

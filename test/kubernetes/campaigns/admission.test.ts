@@ -53,10 +53,11 @@ describe('recover run --statefulset, in a namespace that admits little', functio
     await operator.assertNothingLeft();
   }
 
-  it('prints the commands that open a webhook and two policies', async () => {
+  it('prints the commands that open a webhook and two policies, and names the controllers', async () => {
     const operator = await Operator.deploy(bed(), 'etcd');
     const { namespace } = operator.workload;
     await operator.loseMajority();
+    await operator.workload.kubectl('label', 'statefulset/etcd', 'argocd.argoproj.io/instance=etcd');
     await addSilentWebhook(operator, {});
     await followRefusal(operator, /is not admitted.*failed calling webhook/);
     await addPolicy(operator, `${namespace}-stop`, "object.spec.containers.all(c, !c.image.contains('#'))");
@@ -68,7 +69,9 @@ describe('recover run --statefulset, in a namespace that admits little', functio
       `${isUnchanged} || !object.spec.containers[0].image.endsWith(':3.5')`,
     );
     await followRefusal(operator, /^pod-blocked: the pod etcd-\d could not be started again/);
-    await operator.recover('recover');
+    const { situation, risks } = await operator.succeed('recover run');
+    assert.equal(situation, 'recover');
+    assert.match(risks.join('\n'), /Argo CD manages etcd/);
   });
 
   it('gets past a webhook that leaves the servers out, and prints the command for a full quota', async () => {
@@ -81,6 +84,6 @@ describe('recover run --statefulset, in a namespace that admits little', functio
     // A dry run of one helper fits into this.
     await workload.kubectl('create', 'quota', 'small', '--hard=pods=4');
     await followRefusal(operator, /^pod-blocked: the quota small has too little pods/);
-    await operator.recover('recover');
+    await operator.preview('recover');
   });
 });

@@ -62,32 +62,6 @@ describe('recover run --statefulset, when something is in the way', function () 
     assert.equal(exit.code, 4);
   });
 
-  it('finds an admission policy that forbids the stop, and names the controllers', async () => {
-    const { workload } = operator;
-    const { namespace: name } = workload;
-    const resourceRules = [{ apiGroups: [''], apiVersions: ['v1'], operations: ['UPDATE'], resources: ['pods'] }];
-    const namespaceSelector = { matchLabels: { 'kubernetes.io/metadata.name': name } };
-    const validations = [{ expression: "object.spec.containers.all(c, !c.image.contains('#'))", message: 'unsigned' }];
-    const head = { apiVersion: 'admissionregistration.k8s.io/v1', metadata: { name } };
-    await bed().create([
-      {
-        ...head,
-        kind: 'ValidatingAdmissionPolicy',
-        spec: { matchConstraints: { resourceRules, namespaceSelector }, validations },
-      },
-      { ...head, kind: 'ValidatingAdmissionPolicyBinding', spec: { policyName: name, validationActions: ['Deny'] } },
-    ]);
-    await workload.kubectl('label', 'statefulset/etcd', 'argocd.argoproj.io/instance=etcd');
-    try {
-      const { error, data, said } = await operator.run('recover run');
-      assert.match(error?.message ?? '', /^pod-blocked: the pod etcd-\d could not be stopped.*unsigned/, said);
-      assert.match(data.risks.join('\n'), /Argo CD manages etcd/);
-    } finally {
-      await workload.kubectl('label', 'statefulset/etcd', 'argocd.argoproj.io/instance-');
-      await bed().kubectl('delete', 'validatingadmissionpolicy,validatingadmissionpolicybinding', name);
-    }
-  });
-
   it('names a claim that cannot be attached', async () => {
     const { workload } = operator;
     const volume = await workload.volumePath(0);

@@ -76,7 +76,6 @@ describe('releases of Vault in a StatefulSet', function () {
       await whileWriting(operator, async () => {
         const stopped = await operator.run<UpgradeReport>('upgrade run', ...turn, ...check, ...soak, '--execute');
         assert.match(stopped.error?.message ?? JSON.stringify(stopped.findings), REASONS[flaw], stopped.said);
-        console.log(`      exit ${stopped.exit.code}`);
         await type((await type(stopped.next.find((line) => line.includes('--roll-back'))))[0]);
       });
       await workload.waitHealthy({ unseal: false });

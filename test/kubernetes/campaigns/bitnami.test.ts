@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import path from 'node:path';
 import type { RunReport } from '../../../src/engine/model/run-report.ts';
 import { useKubernetes, waitFor } from '../bed/bed.ts';
-import { Operator } from '../operator.ts';
+import { assertCompared, Operator } from '../operator.ts';
 
+const DRIVER = path.join(import.meta.dirname, '../read-driver.ts');
 const HOOK = '/opt/bitnami/scripts/etcd/prestop.sh';
 /** A stand-in for the hook of the older charts. */
 const REMOVE_MEMBER = `#!/bin/sh
@@ -54,21 +56,6 @@ describe("etcd in the shape of Bitnami's chart", function () {
     await waitFor('ready pods', async () => (await workload.kubectl(...readiness)) === 'true true true', 120_000, 1000);
   });
 
-  it('keeps the data that a recovery has set aside out of the reach of its entry point', async () => {
-    const operator = await Operator.deploy(bed(), 'bitnami');
-    const { workload } = operator;
-    await operator.loseMajority();
-    await operator.recover('recover');
-    const list =
-      'ls /bitnami/etcd/data.raft-inspector/change-*/data/member/snap/db; ls -A /bitnami/etcd/data/.raft-inspector';
-    const found = await Promise.all(
-      [0, 1, 2].map((n) =>
-        workload.kubectl('exec', workload.podName(n), '--', 'sh', '-c', `(${list}) 2>/dev/null; true`),
-      ),
-    );
-    assert.match(found.join(''), /^(?:\/bitnami\/etcd\/data\.raft-inspector\/\S+\n)+$/);
-  });
-
   it('keeps its members through a rolling restart, although its hook removes one at a stop', async () => {
     const operator = await Operator.deploy(bed(), 'bitnami', {
       customize(objects) {
@@ -95,5 +82,42 @@ describe("etcd in the shape of Bitnami's chart", function () {
     const flags = ['--replace', workload.podName(1)];
     assert.match((await operator.succeed('recover run', ...flags)).risks.join('\n'), /removes its member whenever/);
     await operator.recover('replace', ...flags);
+  });
+
+  it('keeps the data that a recovery has set aside out of the reach of its entry point, and compares it', async () => {
+    const operator = await Operator.deploy(bed(), 'bitnami');
+    const { workload } = operator;
+    await operator.fillEtcd();
+    await operator.loseMajority();
+    assertCompared(await operator.recover('recover'));
+    const list =
+      'ls /bitnami/etcd/data.raft-inspector/change-*/data/member/snap/db; ls -A /bitnami/etcd/data/.raft-inspector';
+    const found = await Promise.all(
+      [0, 1, 2].map((n) =>
+        workload.kubectl('exec', workload.podName(n), '--', 'sh', '-c', `(${list}) 2>/dev/null; true`),
+      ),
+    );
+    assert.match(found.join(''), /^(?:\/bitnami\/etcd\/data\.raft-inspector\/\S+\n)+$/);
+  });
+
+  it('is refused with its own disaster recovery', async () => {
+    const operator = await Operator.deploy(bed(), 'bitnami');
+    const { workload } = operator;
+    await workload.kubectl('set', 'env', `statefulset/${workload.name}`, 'ETCD_DISASTER_RECOVERY=yes');
+    await workload.kubectl('scale', `statefulset/${workload.name}`, '--replicas=1');
+    await workload.kubectl('delete', 'pods', '--all');
+    const { error, said } = await operator.run('recover run', '--override', 'scaled-down');
+    assert.match(error?.message ?? '', /^pod-blocked: the pod \S+-0 would replace its data/, said);
+  });
+
+  it('is read to the end if its server ends meanwhile, and each range is taken once', async () => {
+    const operator = await Operator.deploy(bed(), 'bitnami');
+    const { namespace, name } = operator.workload;
+    const words = ['node', '--import', import.meta.resolve('tsx'), DRIVER, `${namespace}/${name}`];
+    const { code, stdout, stderr } = await bed().spawnOnLaptop(words).ended;
+    assert.equal(code, 0, stderr);
+    const { asked, taken } = JSON.parse(stdout) as { asked: number; taken: number[] };
+    assert.deepEqual(taken, [...Array(asked).keys()]);
+    await operator.assertNothingLeft();
   });
 });

@@ -10,17 +10,12 @@ describe('doctor --statefulset', function () {
   const bed = useKubernetes('etcd', 'vault');
   afterEach(() => bed()?.removeWorkloads());
 
-  it('removes its helpers without crashing the kubelet, however often it runs', async () => {
-    const operator = await Operator.deploy(bed(), 'vault');
-    for (let round = 0; round < 12; round++)
-      await Promise.all([operator.succeed('doctor'), operator.succeed('doctor')]);
-    await operator.assertNothingLeft();
-  });
-
   it('finds the pod that runs on replaced files, which is then replaced', async () => {
     const operator = await Operator.deploy(bed(), 'vault');
     const { workload } = operator;
-    assert.doesNotMatch((await operator.run('doctor')).said, /deleted-files/);
+    assert.equal((await operator.succeed<DoctorReport>('doctor')).diagnosis, null);
+    assert.equal((await operator.succeed('recover run')).situation, 'healthy');
+    assert.doesNotMatch(await workload.kubectl('get', 'events'), /raft-inspector-/, 'a helper has mounted a claim');
     const file = path.join(await workload.volumePath(1), 'vault.db');
     execFileSync('sh', ['-c', 'cp -p "$0" "$0.new" && mv "$0.new" "$0"', file]);
     await workload.write(1);
@@ -35,11 +30,13 @@ describe('doctor --statefulset', function () {
   });
 
   for (const product of ['etcd', 'vault'] as const)
-    it(`finds the pod of ${product} that has lost its data, and leaves no helper behind`, async () => {
+    it(`finds the pod of ${product} that has lost its data, which is replaced while the others keep running`, async () => {
       const operator = await Operator.deploy(bed(), product);
       const { workload } = operator;
-      assert.equal((await operator.succeed<DoctorReport>('doctor')).diagnosis, null);
-
+      const { clusterId } = await operator.succeed<{ clusterId: string }>('member list');
+      const containers = () =>
+        Promise.all([1, 2].map(async (n) => (await workload.pod(n)).status.containerStatuses?.[0]?.containerID));
+      const before = await containers();
       await workload.emptyClaims([0]);
       await waitFor('a write', () => workload.write(1));
       const { exit, data, next, said } = await operator.run<DoctorReport>('doctor');
@@ -56,8 +53,33 @@ describe('doctor --statefulset', function () {
         hosts.stdout + hosts.stderr,
       );
       await operator.assertNothingLeft();
-      await operator.recover('replace');
+
+      const name = workload.podName(0);
+      const { state } = await operator.succeed('member replace', name, name, '--execute', '--confirm', clusterId);
+      assert.equal(state, 'done');
+      await workload.waitHealthy({ unseal: false });
+      assert.deepEqual(await containers(), before);
+      await operator.assertNothingLeft();
     });
+
+  it('diagnoses a server that is killed at every start without its data directory, and changes nothing', async () => {
+    const operator = await Operator.deploy(bed(), 'bitnami');
+    const { workload } = operator;
+    // The bed has no memory controller, so a signal stands in for the kernel.
+    const script = 'sleep 9 & kill -9 $!; wait $! && exec etcd --data-dir "`echo /bitnami/etcd/data`"';
+    const containers = [{ name: 'etcd', command: ['sh', '-c', script] }];
+    const spec = { updateStrategy: { type: 'OnDelete', rollingUpdate: null }, template: { spec: { containers } } };
+    await workload.kubectl('patch', 'statefulset', workload.name, '-p', JSON.stringify({ spec }));
+    await workload.deletePod(2);
+    await waitFor('the diagnosis', async () => {
+      const { data, said } = await operator.run<DoctorReport>('doctor');
+      assert.deepEqual(data.diagnosis?.servers, [workload.podName(2)], said);
+      assert.match(data.diagnosis.evidence.join(), /killed with SIGKILL \(exit code 137\)/);
+      assert.equal(data.hosts?.[2]?.dataDir, null);
+    });
+    assert.equal((await operator.run('recover run', '--execute')).exit.code, 2);
+    await operator.assertNothingLeft();
+  });
 });
 
 describe('doctor --statefulset with a firewall between the nodes', function () {

@@ -43,6 +43,7 @@ describe('the guide for StatefulSets', function () {
     const findings = (text: string): string[] => text.replace(/log to \d+ +/, 'log to N ').split('\n\n', 2);
     assert.deepEqual(findings(shown), findings(findCommand(GUIDE.recover, /recover run --statefulset/).screen!));
     assert.match(shown, /Have the unseal keys ready/);
+    assert.doesNotMatch(await workload.kubectl('get', 'events'), /raft-inspector-/, 'a helper has mounted a claim');
     const next = /^Next: (.*)$/m.exec(shown)![1]!;
     assert.equal(next.replace(/\w+$/, ''), execute.replace(/\w+$/, ''));
 

@@ -8,8 +8,6 @@ import { kubernetesMissing, useKubernetes, waitFor } from '../bed/bed.ts';
 import { Operator } from '../operator.ts';
 
 const STEPS = ['stop', 'backup', 'plan', 'rehearse', 'apply', 'start', 'verify', 'set-aside', 'join', 'check'];
-/** The other steps are the same for every product. The soak interrupts those too. */
-const OWN_STEPS = process.env['RAFT_INSPECTOR_CRASH'] === 'long' ? STEPS : ['start', 'join'];
 /** Long steps are also killed after this time. */
 const LATER_MS: Readonly<Record<string, number>> = { stop: 700, apply: 900, start: 900, 'set-aside': 700, join: 2000 };
 
@@ -36,18 +34,14 @@ describe('recover run --statefulset, killed with SIGKILL', function () {
   const bed = useKubernetes();
   afterEach(() => bed()?.removeWorkloads());
 
-  for (const [product, steps] of [
-    ['etcd', STEPS],
-    ['vault', OWN_STEPS],
-    ['consul', OWN_STEPS],
-  ] as const)
-    it(`finishes ${product} with the same command after a kill in ${steps.join(', ')}`, async function () {
+  for (const product of ['etcd', 'vault', 'consul'] as const)
+    it(`finishes ${product} with the same command after a kill in every step`, async function () {
       skipWithout(this, kubernetesMissing(product));
       const operator = await Operator.deploy(bed(), product);
       await operator.loseMajority();
       const spec = await operator.workload.spec();
       const execute = await operator.preview('recover');
-      for (const step of steps) {
+      for (const step of STEPS) {
         assert.ok(await killIn(operator, execute, step, 0), `the run has no step ${step}`);
         if (step in LATER_MS) await killIn(operator, execute, step, LATER_MS[step]!);
       }
@@ -72,13 +66,16 @@ describe('recover run --statefulset, killed with SIGKILL', function () {
     await operator.assertNothingLeft();
   });
 
-  it('keeps a second operator out, who finishes the run from another laptop after the first has gone', async () => {
+  it('keeps a second operator out, who takes over after kills in each step that changes pods, and a third undoes it', async () => {
     const first = await Operator.deploy(bed(), 'etcd');
     const { workload } = first;
     await first.loseMajority();
     const execute = await first.preview('recover');
+    const spec = await workload.spec();
+    assert.ok(await killIn(first, execute, 'stop', LATER_MS['stop']!));
+    const stops = countBegun(first, 'stop');
     const running = first.start('recover run', ...execute);
-    await waitFor('the first step', () => countBegun(first, 'stop') > 0, 200_000, 20);
+    await waitFor('the first step', () => countBegun(first, 'stop') > stops, 200_000, 20);
     const second = new Operator(bed(), workload);
     const refused = await second.run('recover run', ...execute);
     assert.match(refused.error?.message ?? '', /^hosts-locked: the StatefulSet etcd is locked by sre@/, refused.said);
@@ -88,10 +85,28 @@ describe('recover run --statefulset, killed with SIGKILL', function () {
     await running.kill();
     // The lease of a process on another machine is free only after it has expired.
     await workload.kubectl('annotate', 'lease', 'raft-inspector-etcd', 'raft-inspector/holder-');
+    for (const step of ['start', 'set-aside', 'join'])
+      assert.ok(
+        await killIn(second, execute, step, step === 'join' ? LATER_MS[step]! : 0),
+        `the run has no step ${step}`,
+      );
     const report = await second.succeed('recover run', ...execute);
     assert.deepEqual([report.state, report.source], ['done', 'etcd-2']);
     await workload.waitHealthy();
     await second.assertNothingLeft();
     assert.equal((await first.succeed('recover run')).situation, 'healthy');
+
+    const third = new Operator(bed(), workload);
+    const undo = [
+      '--override',
+      'data-moved-on',
+      '--execute',
+      '--confirm',
+      (await third.succeed('recover undo')).confirm,
+    ];
+    assert.equal((await third.succeed('recover undo', ...undo)).state, 'undone');
+    await third.assertNothingLeft();
+    assert.deepEqual(await workload.spec(), spec);
+    assert.equal((await first.succeed('recover run')).source, 'etcd-2');
   });
 });

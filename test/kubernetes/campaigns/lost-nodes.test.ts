@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
-import { LIMITED_USER, useKubernetes, waitFor, type WorkloadOptions } from '../bed/bed.ts';
+import { LIMITED_USER, useKubernetes, waitFor } from '../bed/bed.ts';
 import { type Answer, Operator } from '../operator.ts';
 
 const LOST = [0, 1];
@@ -9,9 +9,11 @@ const ATTESTED = ['--override', 'nodes-unreachable'];
 describe('a StatefulSet on three nodes', function () {
   this.timeout(900_000);
   const bed = useKubernetes({ nodes: 3 }, 'etcd', 'vault');
-  afterEach(async () => {
-    await bed()?.removeWorkloads();
-    await bed()?.resetNodes();
+  let isUsed = false;
+  beforeEach(async () => {
+    await bed().removeWorkloads();
+    if (isUsed) await bed().resetNodes();
+    isUsed = true;
   });
 
   const onLost = (act: (n: number) => Promise<unknown>) => Promise.all(LOST.map(act));
@@ -40,28 +42,9 @@ describe('a StatefulSet on three nodes', function () {
     return { execute, partial };
   }
 
-  it('rebuilds nothing after the pods on nodes that are cut off were deleted by force', async () => {
-    const operator = await Operator.deploy(bed(), 'etcd');
-    await bed().cut(...LOST);
-    await awaitNodes('Unknown');
-    await operator.workload.kubectl('delete', 'pod', 'etcd-0', 'etcd-1', '--force');
-    await operator.workload.from(0).write(5, { pod: 0 });
-    await assertRefused(operator, /Bring back node-0 and node-1/);
-
-    const resources = 'statefulsets,pods,pods/exec,pods/portforward,configmaps,persistentvolumeclaims,leases';
-    await operator.workload.kubectl('create', 'role', 'own', '--verb=*', `--resource=${resources}`);
-    await operator.workload.kubectl('create', 'rolebinding', 'own', '--role=own', `--user=${LIMITED_USER}`);
-    const { error, said } = await operator.run('recover run', '--context', LIMITED_USER);
-    assert.equal(error?.rule, 'nodes-unreachable', said);
-  });
-
-  const SHAPES: ['etcd' | 'vault', WorkloadOptions][] = [
-    ['etcd', { tls: true }],
-    ['vault', { tls: true }],
-  ];
-  for (const [product, options] of SHAPES) {
-    it(`rebuilds nothing while two pods of ${product} serve without their kubelets`, async () => {
-      const operator = await Operator.deploy(bed(), product, options);
+  for (const product of ['etcd', 'vault'] as const) {
+    it(`rebuilds nothing while two pods of ${product} serve without their kubelets, even if they are deleted by force`, async () => {
+      const operator = await Operator.deploy(bed(), product, { tls: true });
       const { workload } = operator;
       await onLost((n) => bed().stopKubelet(n));
       await workload.deletePod(2);
@@ -85,12 +68,21 @@ describe('a StatefulSet on three nodes', function () {
       await waitFor('the third pod to follow', isLeftAlone, 90_000);
       const { checks } = await operator.run<DoctorReport>('doctor').then(({ data }) => data);
       assert.match(checks.find(({ name }) => name === 'pods')?.detail ?? '', /lost contact with its node node-0/);
-      await onLost((n) => bed().startKubelet(n));
-      await workload.waitHealthy();
+
+      await bed().cut(...LOST);
+      await workload.kubectl('delete', 'pod', 'etcd-0', 'etcd-1', '--force');
+      await workload.from(0).write(5, { pod: 0 });
+      await assertRefused(operator, /Bring back node-0 and node-1/);
+
+      const resources = 'statefulsets,pods,pods/exec,pods/portforward,configmaps,secrets,persistentvolumeclaims,leases';
+      await workload.kubectl('create', 'role', 'own', '--verb=*', `--resource=${resources}`);
+      await workload.kubectl('create', 'rolebinding', 'own', '--role=own', `--user=${LIMITED_USER}`);
+      const { error, said } = await operator.run('recover run', '--context', LIMITED_USER);
+      assert.equal(error?.rule, 'nodes-unreachable', said);
     });
 
     it(`brings ${product} back after two nodes are lost for good, and stays whole if they boot again`, async () => {
-      const operator = await Operator.deploy(bed(), product, options);
+      const operator = await Operator.deploy(bed(), product, { tls: true });
       const { workload } = operator;
       await onLost((n) => bed().powerOff(n));
       await awaitNodes('Unknown');
@@ -110,7 +102,7 @@ describe('a StatefulSet on three nodes', function () {
     });
 
     it(`keeps the old pods of ${product} stopped when their nodes return after a partition`, async () => {
-      const operator = await Operator.deploy(bed(), product, { ...options, tolerationSeconds: 1 });
+      const operator = await Operator.deploy(bed(), product, { tls: true, tolerationSeconds: 1 });
       const { workload } = operator;
       await bed().cut(...LOST);
       await awaitNodes('Unknown');

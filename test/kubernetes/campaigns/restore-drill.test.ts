@@ -153,12 +153,6 @@ describe('drill run restore, for Vault in a second namespace', function () {
       await enforcePolicies(bed());
     });
 
-    it('passes twice with the same command', async () => {
-      const words = await estate.preview(...DRILL, '--check', readSecret);
-      for (const _ of [1, 2]) assert.equal((await estate.pass(words)).restore?.cut?.isProven, true);
-      await estate.operator.workload.waitHealthy({ unseal: false });
-    });
-
     it('stays cut off after a kill, and the same command cleans up', async () => {
       const { scratch, operator } = estate;
       const ways = () => Promise.all([reaches(scratch, operator.workload), reaches(operator.workload, scratch)]);
@@ -168,8 +162,9 @@ describe('drill run restore, for Vault in a second namespace', function () {
       await scratch.deletePod(0);
       await waitFor('Vault to listen', () => scratch.call(0, '/v1/sys/seal-status'));
       assert.deepEqual(await ways(), [false, false]);
-      await estate.pass(words);
+      assert.equal((await estate.pass(words)).restore?.cut?.isProven, true);
       assert.deepEqual(await ways(), [true, true]);
+      await operator.workload.waitHealthy({ unseal: false });
     });
   });
 });

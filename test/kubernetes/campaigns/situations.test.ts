@@ -149,10 +149,9 @@ describe('operations on a StatefulSet', function () {
     });
 
   for (const [product, options] of [
-    ['bitnami', {}],
-    ['etcd', { orderedReady: true, walDir: false, asRoot: true, podSecurity: 'baseline' }],
-    ['vault', { orderedReady: true, tls: true, retryJoin: true, setNodeId: true }],
-    ['consul', { acl: true }],
+    ['etcd', { orderedReady: true }],
+    ['vault', { orderedReady: true }],
+    ['consul', {}],
   ] as const)
     it(`recovers the shape ${product} ${JSON.stringify(options)}`, async function () {
       skipWithout(this, kubernetesMissing(product));
@@ -166,37 +165,12 @@ describe('operations on a StatefulSet', function () {
       await operator.assertNothingLeft();
     });
 
-  it('replaces a member with member replace, and reads a volume as a place', async () => {
-    const operator = await Operator.deploy(bed(), 'etcd', { walDir: false });
-    const { workload } = operator;
-    const consent = ['--execute', '--confirm', await clusterIdOf(operator)];
-    await workload.emptyClaims([1]);
-    const { state } = await operator.succeed('member replace', 'etcd-1', 'etcd-1', ...consent);
-    assert.equal(state, 'done');
-    await workload.waitHealthy();
-    for (const place of [`k8s://${workload.namespace}/etcd-2`, `k8s://${workload.namespace}/etcd-2/data`]) {
-      const { code, stdout, stderr } = await bed().cli(['inspect', 'log', place, '--tail', '500'], {
-        cwd: operator.directory,
-      });
-      assert.equal(code, 0, stdout + stderr);
-      assert.match(stdout, /bed\/key-/);
-    }
-    await operator.assertNothingLeft();
-  });
-
-  it("refuses Bitnami's own disaster recovery", async () => {
-    const operator = await Operator.deploy(bed(), 'bitnami');
-    const { workload } = operator;
-    await workload.kubectl('set', 'env', `statefulset/${workload.name}`, 'ETCD_DISASTER_RECOVERY=yes');
-    await workload.kubectl('scale', `statefulset/${workload.name}`, '--replicas=1');
-    await workload.kubectl('delete', 'pods', '--all');
-    const { error, said } = await operator.run('recover run', '--override', 'scaled-down');
-    assert.match(error?.message ?? '', /^pod-blocked: the pod \S+-0 would replace its data/, said);
-  });
-
-  it('recovers beside a sidecar with the same image, an init container that waits, and a LimitRange', async () => {
+  it('recovers as root beside a sidecar with the same image, an init container that waits, and a LimitRange', async () => {
     const limits = [{ type: 'Container', min: { cpu: '10m' }, default: { cpu: '1' }, defaultRequest: { cpu: '10m' } }];
     const operator = await Operator.deploy(bed(), 'etcd', {
+      walDir: false,
+      asRoot: true,
+      podSecurity: 'baseline',
       customize(objects) {
         const { spec } = (
           objects.find(({ kind }) => kind === 'StatefulSet')!.spec as { template: { spec: Record<string, object[]> } }
@@ -221,7 +195,12 @@ describe('operations on a StatefulSet', function () {
   });
 
   it('makes the claims and pods that OrderedReady holds back', async () => {
-    const operator = await Operator.deploy(bed(), 'vault', { orderedReady: true });
+    const operator = await Operator.deploy(bed(), 'vault', {
+      orderedReady: true,
+      tls: true,
+      retryJoin: true,
+      setNodeId: true,
+    });
     const { workload } = operator;
     await bed().addVolumes(2);
     await workload.kubectl(
