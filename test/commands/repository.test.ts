@@ -32,12 +32,36 @@ describe('a backup repository', () => {
     assert.deepEqual([countKeys('--timeline', '1'), countKeys()], [300, 102]);
   });
 
-  it('of format 3 has the keys of its joined and of its recent segments', () => {
-    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-3.tar.gz')], { cwd });
-    const repo = ['--repo', 'repo', '--identity', 'test-key.txt'];
-    assert.equal(runCli(['snapshot', 'verify', ...repo], { cwd }).code, 0);
-    assert.equal(runJson<any>(['inspect', 'keys', ...repo], { cwd }).envelope.data.keys.length, 265);
-  });
+  for (const [archive, keys] of [
+    ['format-3', 265],
+    ['format-3-directory', 263],
+  ] as const)
+    it(`has the keys of its joined and of its recent segments: ${archive}`, () => {
+      spawnSync('tar', ['xzf', path.join(ROOT, `fixtures/repository/${archive}.tar.gz`)], { cwd });
+      const repo = ['--repo', 'repo', '--identity', 'test-key.txt'];
+      assert.equal(runCli(['snapshot', 'verify', ...repo], { cwd }).code, 0);
+      assert.equal(runJson<any>(['inspect', 'keys', ...repo], { cwd }).envelope.data.keys.length, keys);
+    });
+
+  const PROVEN = ['snapshot-verification pass', 'snapshot-rehearsal pass'];
+  for (const [name, history] of Object.entries({
+    '0.2.0': [],
+    '0.3.0': [],
+    '0.4.0': ['snapshot-rehearsal pass'],
+    '0.5.0': PROVEN,
+    '0.5.0-encrypted': PROVEN,
+  }))
+    it(`of release ${name} has all its keys and its history`, () => {
+      const archive = path.join(ROOT, 'fixtures/repository/releases.tar.gz');
+      spawnSync('tar', ['xzf', archive, name, 'test-key.txt'], { cwd });
+      const run = (...words: string[]) => runJson<any>([...words, '--repo', name], { cwd }).envelope;
+      assert.deepEqual(
+        run('drill', 'history').data.runs.map(({ scenario, verdict }: any) => `${scenario} ${verdict}`),
+        history,
+      );
+      const { data, findings } = run('inspect', 'keys', '--identity', 'test-key.txt');
+      assert.deepEqual([data.keys.length, findings], [507, []]);
+    });
 
   it('is not pruned to a period with a bare m, and says what stays with each period that is offered', () => {
     spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-2.tar.gz')], { cwd });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
 import type { RunReport } from '../../src/engine/model/run-report.ts';
+import { DirectoryStore } from '../../src/engine/workflows/repository/directory-store.ts';
+import { readLease } from '../../src/engine/workflows/repository/lease.ts';
 import { type Running, useBed, waitFor } from './bed/bed.ts';
 import { envelopeOf } from './drill-on-bed.ts';
 import { ATTESTED } from './run-helpers.ts';
@@ -32,15 +33,13 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
       return `${error.message} ${error.hint}`;
     }
 
-    function readLease(): { isReleased?: boolean; shipped: { index: number; completeAtMs: number } | null } {
-      return JSON.parse(fs.readFileSync(bed().laptopPath('repo/shipper.json'), 'utf8'));
-    }
+    const lease = async () => (await readLease(new DirectoryStore(bed().laptopPath('repo'))))!;
 
     before(async () => {
       await bed().put('first', 'kept');
       shipper = bed().spawnCli(['snapshot', 'follow', ...bed().hostFlags(), '--repo', 'repo']);
       await waitFor('the shipper', () => shipper.stdout.includes('"snapshot"'), 120_000, 300);
-      await waitFor('a proof', () => (readLease().shipped?.completeAtMs ?? 0) > 0);
+      await waitFor('a proof', async () => ((await lease()).shipped?.completeAtMs ?? 0) > 0);
     });
     after(async () => {
       isWriting = false;
@@ -56,12 +55,12 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
 
     it('does not warn on the cluster that feeds it, also in a rewind while clients write', async () => {
       assert.equal(await findWarning(1), undefined);
-      const { index = 0 } = readLease().shipped ?? {};
+      const { index = 0 } = (await lease()).shipped ?? {};
       writes = (async () => {
         // oxlint-disable-next-line no-unmodified-loop-condition -- the test ends the loop
         for (let n = 0; isWriting; n++) await bed().put('busy', String(n));
       })();
-      await waitFor('more entries', () => (readLease().shipped?.index ?? 0) > index);
+      await waitFor('more entries', async () => ((await lease()).shipped?.index ?? 0) > index);
       assert.equal(await findWarning(1, '--until', String(index), '--replace', bed().name(1)), undefined);
       isWriting = false;
       await writes;
@@ -70,7 +69,7 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
     it('does not warn right after the loss of that cluster, although the shipper runs', async () => {
       await bed().stopService(1);
       assert.equal(await findWarning(2), undefined);
-      assert.notEqual(readLease().isReleased, true);
+      assert.notEqual((await lease()).isReleased, true);
     });
 
     if (product === 'etcd')
@@ -83,7 +82,7 @@ for (const product of ['etcd', 'vault', 'consul', 'nomad'] as const)
         await bed().startService(1);
         for (let n = 0; n < 20; n++) await bed().put('later', String(n));
         const sinceMs = Date.now();
-        await waitFor('a new proof', () => (readLease().shipped?.completeAtMs ?? 0) > sinceMs);
+        await waitFor('a new proof', async () => ((await lease()).shipped?.completeAtMs ?? 0) > sinceMs);
         assert.match((await findWarning(2)) ?? '', /^Another cluster still serves/);
       });
   });

@@ -90,14 +90,14 @@ describe('the admission of a snapshot to a repository of made-up records', () =>
   });
 
   for (const [title, snapshot, stored, expected] of [
-    ['the first snapshot', STRANGER, { records: [] }, ['first', 1, true]],
-    ['a snapshot that continues the backups', {}, {}, ['continues', 1, true]],
-    ['a cluster that has gone back and kept most of its writes', REWOUND, {}, ['replaces', 2, false]],
-    ['an empty member that no majority confirms', { ...EMPTIED, isCurrent: false }, {}, ['unplaced', 1, false]],
+    ['the first snapshot', STRANGER, { records: [] }, ['first', 1]],
+    ['a snapshot that continues the backups', {}, {}, ['continues', 1]],
+    ['a cluster that has gone back and kept most of its writes', REWOUND, {}, ['replaces', 2]],
+    ['an empty member that no majority confirms', { ...EMPTIED, isCurrent: false }, {}, ['unplaced', 1]],
   ] as const)
     it(`admits ${title} with the relation "${expected[0]}"`, () => {
-      const { relation, timeline, fitsFormat1 } = admit(snapshot, stored);
-      assert.deepEqual([relation, timeline, fitsFormat1], expected);
+      const { relation, timeline } = admit(snapshot, stored);
+      assert.deepEqual([relation, timeline], expected);
     });
 
   it('passes the cluster id on only to a snapshot that has none and continues the backups', () => {

@@ -1,10 +1,17 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import path from 'node:path';
+import { mock } from 'node:test';
 import zlib from 'node:zlib';
 import { RefusedError } from '../../src/engine/errors.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
+import { DirectoryStore } from '../../src/engine/workflows/repository/directory-store.ts';
 import { UNCHANGED } from '../../src/engine/workflows/repository/encryption.ts';
 import { joinSegments } from '../../src/engine/workflows/repository/join.ts';
+import type { ObjectStore } from '../../src/engine/workflows/repository/object-store.ts';
+import { PinnedStore } from '../../src/engine/workflows/repository/pinned-store.ts';
 import { prune } from '../../src/engine/workflows/repository/prune.ts';
 import { readLog } from '../../src/engine/workflows/repository/read-log.ts';
 import {
@@ -21,15 +28,16 @@ import {
   toRecentName,
   toTip,
 } from '../../src/engine/workflows/repository/segment.ts';
+import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { MemoryStore } from './model/memory-store.ts';
 
 const START_MS = Date.parse('2026-03-14T00:00:00Z');
 const HISTORY = nameHistory(nameByTime(START_MS), 1, tagCluster({ clusterId: null, recipients: [] }));
 
-async function storeSnapshot(store: MemoryStore, name: string, index: number, history: string | null): Promise<void> {
+async function storeSnapshot(store: ObjectStore, name: string, index: number, history: string | null): Promise<void> {
   const cluster = { product: 'etcd', clusterId: null, members: [], addresses: [], index, term: 1, revision: 1 };
   const object = `snapshots/${name}.snap`;
-  const stored = { format: 2, object, bytes: 0, sha256: '', recipients: [], timeline: 1 };
+  const stored = { format: 2, object, bytes: 0, sha256: crypto.hash('sha256', ''), recipients: [], timeline: 1 };
   await store.put(object, []);
   await writeJson(store, `snapshots/${name}.json`, {
     ...stored,
@@ -40,8 +48,10 @@ async function storeSnapshot(store: MemoryStore, name: string, index: number, hi
 }
 
 /** One segment a second, each with one entry, after a snapshot at entry 0. */
-async function buildRepository(seconds: number, kind: MemoryStore['kind'] = 'directory'): Promise<MemoryStore> {
-  const store = new MemoryStore(kind);
+async function buildRepository<Store extends ObjectStore = MemoryStore>(
+  seconds: number,
+  store: Store = new MemoryStore() as any,
+) {
   await storeSnapshot(store, HISTORY.split('-t1-')[0]!, 0, HISTORY);
   for (let index = 1; index <= seconds; index++) {
     const entry = { index, term: 1, kind: 'command', data: Buffer.from(`write ${index}`) };
@@ -50,13 +60,13 @@ async function buildRepository(seconds: number, kind: MemoryStore['kind'] = 'dir
       { history: HISTORY, first: index, tip: toTip(entry), atMs: START_MS + index * 1000 },
       content,
     );
-    await store.put(`${store.isBucket && index > 1 ? toRecentName(name) : name}.gz`, [content]);
+    await store.put(`${index > 1 ? toRecentName(name) : name}.gz`, [content]);
   }
   return store;
 }
 
 /** Requires that the log has no gap and keeps its times, and returns its last entry. */
-async function readToEnd(store: MemoryStore, afterFirst?: () => Promise<unknown>): Promise<number> {
+async function readToEnd(store: ObjectStore, afterFirst?: () => Promise<unknown>): Promise<number> {
   const [backup] = (await readCatalog(store)).backups;
   let last = 0;
   for await (const { segment, content } of readLog(store, backup!, UNCHANGED, {})) {
@@ -123,15 +133,16 @@ describe('joined segments, in a repository that the test builds', function () {
     }
   });
 
-  it('leave the log of a kept snapshot findable, if its group stayed among the recent segments', async () => {
-    const store = await buildRepository(35, 'bucket');
-    store.objects.set(listNames(store, '.gz')[11]!, Buffer.from('damaged'));
-    for (const _ of [1, 2]) await joinSegments(store, HISTORY, { groupSize: 10 });
-    await storeSnapshot(store, nameByTime(START_MS + 15_500), 15, null);
-    await prune(store, { keep: 1, keepWithinMs: undefined, act: true });
-    const { backups, findings } = await readCatalog(store);
-    assert.deepEqual([backups.map(({ record, lastIndex }) => [record.index, lastIndex]), findings], [[[15, 35]], []]);
-  });
+  for (const kind of ['directory', 'bucket'] as const)
+    it(`leave the log of a kept snapshot findable in a ${kind}, if its group stayed among the recent segments`, async () => {
+      const store = await buildRepository(35, new MemoryStore(kind));
+      store.objects.set(listNames(store, '.gz')[11]!, Buffer.from('damaged'));
+      for (const _ of [1, 2]) await joinSegments(store, HISTORY, { groupSize: 10 });
+      await storeSnapshot(store, nameByTime(START_MS + 15_500), 15, null);
+      await prune(store, { keep: 1, keepWithinMs: undefined, act: true });
+      const { backups, findings } = await readCatalog(store);
+      assert.deepEqual([backups.map(({ record, lastIndex }) => [record.index, lastIndex]), findings], [[[15, 35]], []]);
+    });
 
   it('do not replace their segments if they are damaged, and do not hide a damaged or missing one', async () => {
     const store = await buildRepository(10);
@@ -146,5 +157,65 @@ describe('joined segments, in a repository that the test builds', function () {
       const { count, damaged } = await joinSegments(other, HISTORY, { groupSize: 10 });
       assert.deepEqual([count, damaged.length], [0, damage === 'set' ? 1 : 0]);
     }
+  });
+});
+
+describe('joined segments, in a directory', function () {
+  this.timeout(60_000);
+  let store: DirectoryStore;
+  const join = (objects: ObjectStore = store) => joinSegments(objects, HISTORY, { groupSize: 8 });
+  beforeEach(async () => {
+    store = await buildRepository(35, new DirectoryStore(fs.realpathSync(temporaryDirectory('raft-inspector-join-'))));
+  });
+  afterEach(() => {
+    mock.restoreAll();
+    fs.rmSync(store.location, { recursive: true });
+  });
+
+  it('are synced before their parts go, because the process that wrote them may have been killed', async () => {
+    await join();
+    const [opened, synced] = [mock.method(fs, 'openSync'), new Set<unknown>()];
+    mock.method(fs, 'fsyncSync', (fd: number) =>
+      synced.add(opened.mock.calls.findLast(({ result }) => result === fd)!.arguments[0]),
+    );
+    const folders = ['', 'log', `log/${HISTORY}`, `log/${HISTORY}/00000000000`];
+    let unsynced: string[] | undefined;
+    mock.method(fs.promises, 'unlink', async () => {
+      unsynced ??= folders.filter((folder) => !synced.has(path.resolve(store.location, folder)));
+    });
+    await store.put('identity/a', []).then(() => synced.clear());
+    await join(new PinnedStore(store));
+    assert.deepEqual(unsynced, []);
+  });
+
+  it('lose nothing if they are made and their parts go at any step of a restore or a prune', async () => {
+    const keepOne = (objects: ObjectStore) => prune(objects, { keep: 1, keepWithinMs: undefined, act: true });
+    const original = await buildRepository(35);
+    for (const work of [async (objects: ObjectStore) => assert.equal(await readToEnd(objects), 35), keepOne])
+      for (let step = 0, left = -1; left < 0; step++) {
+        const shared = new MemoryStore();
+        for (const [name, content] of original.objects) shared.objects.set(name, content);
+        left = step;
+        const pass = async () => left-- === 0 && join(shared).then(() => join(shared));
+        await work({
+          location: shared.location,
+          get: (name) => pass().then(() => shared.get(name)),
+          put: (name, content) => pass().then(() => shared.put(name, content)),
+          remove: (names) => pass().then(() => shared.remove(names)),
+          async *list(folder, after) {
+            await pass();
+            for await (const object of shared.list(folder, after)) yield await pass().then(() => object);
+          },
+        });
+        assert.deepEqual([await readToEnd(shared), (await readCatalog(shared)).findings], [35, []], `step ${step}`);
+      }
+  });
+
+  it('are not needed to find a log, whose only lasting segment a prune of 0.5.0 removes', async () => {
+    await storeSnapshot(store, nameByTime(START_MS + 15_500), 15, null);
+    const first = `snapshots/${HISTORY.split('-t1-')[0]}`;
+    for (const name of ['log', `${first}.json`, `${first}.snap`])
+      fs.rmSync(path.join(store.location, name), { recursive: true });
+    assert.equal((await readCatalog(store)).backups[0]!.lastIndex, 35);
   });
 });

@@ -3,6 +3,8 @@ import crypto from 'node:crypto';
 import { z } from 'zod';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { readDamage, recordDamage } from '../../src/engine/workflows/repository/damage.ts';
+import { setFormatMark } from '../../src/engine/workflows/repository/format-mark.ts';
+import { Lease, readLease } from '../../src/engine/workflows/repository/lease.ts';
 import { prune } from '../../src/engine/workflows/repository/prune.ts';
 import { nameByTime, writeJson } from '../../src/engine/workflows/repository/record.ts';
 import { readReplaceable, Versions, writeReplaceable } from '../../src/engine/workflows/repository/replaceable.ts';
@@ -53,6 +55,28 @@ describe('an object that changes, in a stand-in for a bucket', () => {
       const store = new MemoryStore(kind);
       for (const n of [1, 2, 3]) await writeReplaceable(store, COUNT, { n });
       assert.deepEqual([await readReplaceable(store, COUNT), store.objects.size], [{ n: 3 }, objects]);
+    });
+});
+
+describe('the lease of an earlier format', () => {
+  for (const kind of ['directory', 'bucket'] as const)
+    it(`keeps a shipper away from a ${kind}, passes its progress on, and is never written`, async () => {
+      const store = new MemoryStore(kind);
+      const shipped = { history: 'h', index: 7, completeAtMs: 1 };
+      const holder = { id: 'old', host: 'h', pid: 1, pidSpace: null, shipped };
+      const renew = (forMs: number) => writeJson(store, 'shipper.json', { ...holder, expiresAtMs: Date.now() + forMs });
+      await renew(20_000);
+      await assert.rejects(new Lease(store, 1000).write(null), { rule: 'shipper-running' });
+      await renew(-1);
+      const earlier = store.objects.get('shipper.json');
+      await new Lease(store, 1000).write(null, { isReleased: true });
+      const { format, shipped: passed } = (await readLease(store))!;
+      assert.deepEqual([format, passed, store.objects.get('shipper.json') === earlier], [3, shipped, true]);
+
+      await renew(20_000);
+      assert.equal((await readLease(store))!.id, 'old');
+      await setFormatMark(store);
+      assert.equal((await readLease(store))!.format, 3);
     });
 });
 

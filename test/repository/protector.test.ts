@@ -198,7 +198,7 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
     it('does not count the word of an older version, which no leader has confirmed', async () => {
       await storeShipped({});
       const { checks, completeAt } = await judge();
-      assert.deepEqual([checks[0]!.ok, completeAt], [null, new Date(takenMs).toISOString()]);
+      assert.deepEqual([checks[0]!.ok, completeAt], [false, new Date(takenMs).toISOString()]);
       await storeShipped({ format: 2, isReleased: false });
       assert.equal((await judge()).checks[0]!.ok, true);
     });

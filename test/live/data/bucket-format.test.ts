@@ -1,7 +1,5 @@
-// Format 3 in real MinIO with versioning, and how it meets the shipper of release 0.4.0.
+// Format 3 in real MinIO with versioning.
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
@@ -14,7 +12,6 @@ import { EtcdTrio } from '../../helpers/etcd-trio.ts';
 import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { pause } from '../../helpers/pause.ts';
-import { releasedBuild, SALVAGE_RELEASE } from '../../helpers/released-build.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { listNames } from '../s3/bench.ts';
 import { RunningShipper } from './shipper.ts';
@@ -107,31 +104,5 @@ describe('live: a repository in a bucket with versioning', function () {
     await until('a new snapshot', async () => (await readCatalog(objects)).backups.length === 2, 60_000);
     await write().then(() => shipper.catchUp());
     await assertAllRestored();
-  });
-
-  it('leaves a shipper of 0.4.0 alone, continues its log, and is then refused by it', async function () {
-    const released = releasedBuild(SALVAGE_RELEASE);
-    if ('missing' in released) return skipWithout(this, released.missing);
-    const env = { ...process.env, ...minio.env };
-    const words = ['snapshot', 'follow', cluster.directories[0]!, ...repo(), ...cluster.words, '--timeout', '3m'];
-    const old = spawn(process.execPath, [released.bin, ...words], { env });
-    cleanups.push(() => old.kill('SIGKILL'));
-    await once(old.stdout, 'data');
-    const listWithOld = () => spawnSync(process.execPath, [released.bin, 'snapshot', 'list', ...repo()], { env });
-
-    const standby = follow('--standby');
-    await standby.event('standby');
-    tool(['snapshot', 'save', ...repo(), ...cluster.words], 0, minio.env);
-    tool(['snapshot', 'verify', ...repo()], 0, minio.env);
-    await write().then(() => standby.catchUp());
-    tool(['snapshot', 'prune', ...repo(), '--keep', '2', '--execute'], 0, minio.env);
-    assert.equal(listWithOld().status, 0);
-
-    old.kill('SIGINT');
-    assert.equal((await standby.event('resumed', 'snapshot')).event, 'resumed');
-    assert.match((await standby.event('problem')).message, /format 3/);
-    for (let n = 0; n < 3; n++) await write().then(() => standby.catchUp());
-    await assertAllRestored();
-    assert.match(String(listWithOld().stderr), /newer version/);
   });
 });

@@ -13,7 +13,7 @@ import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { pause } from '../../helpers/pause.ts';
 import { skipSaying, skipWithout } from '../../helpers/skip-without.ts';
-import { RunningShipper } from './shipper.ts';
+import { listLogFiles, RunningShipper } from './shipper.ts';
 import { ETCD, etcdStore, type Store, tool } from './stores.ts';
 
 const NOBODY = 65534;
@@ -51,7 +51,7 @@ describe('live: the history of a repository of etcd', function () {
   const headline = (): string => runCli(['doctor', ...repo]).stdout.split('\n  ')[0]!;
   const outcomes = (kind = 'rehearsal'): string[] =>
     fs.readdirSync(at(`repo/history/${kind}`)).map((name) => name.split('.').slice(1, 3).join(' '));
-  const segments = (): string[] => listFiles(at('repo')).filter((file) => /\.gz(?:\.age)?$/.test(file));
+  const segments = (): string[] => listLogFiles(at('repo'));
 
   function started<Running extends RunningCli>(running: Running): Running {
     cleanups.push(() => (running.kill(), running.ended));

@@ -5,6 +5,8 @@ import path from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
+import { DirectoryStore } from '../../../src/engine/workflows/repository/directory-store.ts';
+import { readLease } from '../../../src/engine/workflows/repository/lease.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { ensureBuilt, runCli } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
@@ -15,7 +17,7 @@ import { skipWithout } from '../../helpers/skip-without.ts';
 import { TcpProxy } from '../../helpers/tcp-proxy.ts';
 import { EtcdApi } from './etcd-api.ts';
 import { shiftClock, whileCutOff } from './faults.ts';
-import { RunningShipper } from './shipper.ts';
+import { listLogFiles, RunningShipper } from './shipper.ts';
 import { ETCD, etcdStore, type Store, tool } from './stores.ts';
 
 const DAY_MS = 86_400_000;
@@ -25,7 +27,7 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
   const shippers: RunningShipper[] = [];
   const at = (name: string): string => path.join(trio.root, name);
   const rules = ({ findings }: { findings: { rule: string }[] }): string[] => findings.map(({ rule }) => rule);
-  const listLog = () => fs.readdirSync(at('repo/log'), { recursive: true }).sort();
+  const listLog = () => listLogFiles(at('repo'));
   const preview = (words: string[] = [], code = 0) =>
     tool(['snapshot', 'restore', ...repo, '--into', at('never'), ...words], code);
   const countRestored = async (...words: string[]) => Object.keys(await store.readRestored([...repo, ...words])).length;
@@ -210,7 +212,8 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     const [history = ''] = fs.readdirSync(at('repo/log'));
     await write(5);
     await follow({ words: ['--recipient', await identityToRecipient(await generateIdentity())] }).event('snapshot');
-    await until('the next lease', () => !fs.readFileSync(at('repo/shipper.json'), 'utf8').includes(history));
+    const objects = new DirectoryStore(at('repo'));
+    await until('the next lease', async () => (await readLease(objects))!.shipped!.history !== history);
     assert.equal(await countRestored('--before', before), 5);
   });
 

@@ -1,6 +1,5 @@
-// What a backup meets when it runs for months: narrow and ending credentials, older versions, and missing parts.
+// What a backup meets when it runs for months: narrow and ending credentials, and missing parts.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
@@ -12,7 +11,6 @@ import { EtcdTrio } from '../../helpers/etcd-trio.ts';
 import { hashicorpBinary, type HashicorpProduct, HashicorpServers } from '../../helpers/hashicorp-servers.ts';
 import { until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
-import { releasedBuild, RUN_RELEASE } from '../../helpers/released-build.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { etcdStore, tool } from './stores.ts';
 
@@ -216,36 +214,5 @@ describe('live: a backup in operation', function () {
     assert.equal(tool(['doctor', '--repo', at('none')], 3).data.state, 'ill');
     await other.kill('n1');
     assert.equal(tool(['doctor', '--repo', repo, ...other.words], 6).data.protection.shipper, null);
-  });
-
-  it('leaves a repository readable for a running shipper that knows only format 1', async function () {
-    const released = releasedBuild(RUN_RELEASE);
-    if ('missing' in released) return skipWithout(this, released.missing);
-    const trio = await startEtcd(this);
-    const repo = ['--repo', at('repo')];
-    const old = spawn(process.execPath, [
-      released.bin,
-      'snapshot',
-      'follow',
-      at('n1'),
-      ...repo,
-      ...trio.words,
-      '--timeout',
-      '5m',
-    ]);
-    cleanups.push(() => old.kill('SIGKILL'));
-    await new Promise((resolve) => old.stdout.once('data', resolve));
-    await etcdStore(trio).put('b', '2');
-    assert.deepEqual(tool(['snapshot', 'save', ...repo, ...trio.words]).findings, []);
-    tool(['snapshot', 'prune', ...repo, '--keep', '2', '--execute']);
-    const listing = spawn(process.execPath, [released.bin, 'snapshot', 'list', ...repo]);
-    assert.equal(await new Promise((resolve) => listing.once('exit', resolve)), 0);
-
-    const other = await startEtcd(this);
-    const { findings } = tool(['snapshot', 'save', ...repo, ...other.words, '--override', 'other-cluster']);
-    assert.match(
-      findings.find(({ rule }) => rule === 'shipper-outdated')!.message,
-      new RegExp(`process ${old.pid} on`),
-    );
   });
 });

@@ -15,7 +15,7 @@ import { NativeTrio } from '../../helpers/native-trio.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { EtcdApi } from './etcd-api.ts';
-import { RunningShipper } from './shipper.ts';
+import { listLogFiles, RunningShipper } from './shipper.ts';
 import { ETCD, etcdStore, type Keys, type Store, tool } from './stores.ts';
 
 const listRules = ({ findings }: { findings: readonly { rule: string }[] }): string[] =>
@@ -80,11 +80,11 @@ describe('live: keys from a repository of etcd', function () {
     await writeAndDelete('app/before');
     await store.put('app/across', 'kept');
     await shipper.catchUp();
-    const kept = listObjects('log', '.gz');
+    const kept = listLogFiles(at('repo'));
     await store.put('app/inside', 'hidden');
     const inside = String(await store.appliedIndex());
     await save();
-    const lost = listObjects('log', '.gz').filter((file) => !kept.includes(file));
+    const lost = listLogFiles(at('repo')).filter((file) => !kept.includes(file));
     await writeAndDelete('app/after');
     for (const key of ['app/inside', 'app/across']) await store.delete(key);
     await save();

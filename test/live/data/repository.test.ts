@@ -13,7 +13,7 @@ import { until } from '../../helpers/lab.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
 import { pause } from '../../helpers/pause.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
-import { RunningShipper } from './shipper.ts';
+import { listLogFiles, RunningShipper } from './shipper.ts';
 import { etcdStore, type Keys, type Store, tool } from './stores.ts';
 
 const KILLS = process.env['RAFT_INSPECTOR_CRASH'] === 'long' ? 25 : 2;
@@ -148,7 +148,7 @@ describe('live: a backup repository of etcd', function () {
     await (await fill(1)).end();
     const repo = ['--repo', at('repo')];
     const restore = ['snapshot', 'restore', ...repo, '--into', at('never'), '--execute'];
-    const segment = listFiles(at('repo/log')).at(-2)!;
+    const segment = listLogFiles(at('repo')).at(-2)!;
     fs.appendFileSync(segment, 'x');
     tool(['snapshot', 'verify', ...repo], 3);
     const [advice = ''] = /--until \d+/.exec(tool(restore, 3).error?.hint ?? '') ?? [];

@@ -11,7 +11,7 @@ import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
 import { until } from '../../helpers/lab.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
-import { RunningShipper } from './shipper.ts';
+import { listLogFiles, RunningShipper } from './shipper.ts';
 import { ETCD, etcdStore, type Store, tool } from './stores.ts';
 
 describe('live: a restore drill on this machine', function () {
@@ -118,18 +118,9 @@ describe('live: a restore drill on this machine', function () {
   });
 
   it('fails on a damaged segment, although it restores what comes before it', () => {
-    const names = fs.readdirSync(at('repo/log'), { recursive: true, encoding: 'utf8' });
-    fs.writeFileSync(
-      at(
-        `repo/log/${names
-          .filter((name) => name.endsWith('.gz'))
-          .sort()
-          .at(-1)}`,
-      ),
-      'damaged',
-    );
+    fs.writeFileSync(listLogFiles(at('repo')).at(-1)!, 'damaged');
     const { verdict, problem } = drill(3, '--check', has('app/0'));
     assert.equal(verdict, 'fail');
-    assert.match(problem ?? '', /the backup is intact: log\//);
+    assert.match(problem ?? '', /the backup is intact: recent\//);
   });
 });

@@ -1,9 +1,17 @@
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
 import { readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
 import { openRepository } from '../../../src/engine/workflows/repository/open.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { until } from '../../helpers/lab.ts';
 import type { Keys, Store } from './stores.ts';
+
+/** The files of the log in a directory: the lasting ones, and then the recent ones. */
+export function listLogFiles(repo: string): string[] {
+  const names = fs.readdirSync(repo, { recursive: true, encoding: 'utf8' }).sort();
+  return names.filter((name) => /\.t?gz(?:\.age)?$/.test(name)).map((name) => path.join(repo, name));
+}
 
 /** A `snapshot follow` that runs beside the test, and ends by itself if the test forgets it. */
 export class RunningShipper extends RunningCli {

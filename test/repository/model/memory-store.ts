@@ -60,7 +60,7 @@ export class MemoryStore implements ObjectStore {
     for await (const chunk of content) chunks.push(chunk);
     this.objects.set(name, Buffer.concat(chunks));
     this.markers.delete(name);
-    if (this.fault === 'loses-answers' && !/^(?:shipper\.json|lease\/)/.test(name)) this.request(true);
+    if (this.fault === 'loses-answers' && !name.startsWith('lease/')) this.request(true);
   }
 
   async remove(names: readonly string[]) {

@@ -10,7 +10,7 @@ import { orElse } from '../../system/or-else.ts';
 
 const SNAPSHOTS = 'snapshots';
 const LOG = 'log';
-const FOLDERS = [SNAPSHOTS, LOG];
+const FOLDERS = [SNAPSHOTS, LOG, 'recent'];
 /** The names of snapshots, of their records and of histories begin like this. */
 const STORED_NAME = /^\d{8}T\d{9}Z-[0-9a-f]{8}[.-]/;
 

@@ -46,6 +46,15 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
+  async sync(name: string): Promise<void> {
+    try {
+      for (let entry = name; entry !== '.'; entry = path.dirname(entry))
+        syncDirectory(this.pathTo(path.dirname(entry)));
+    } catch (error) {
+      throw this.failure(this.pathTo(name), error);
+    }
+  }
+
   async remove(names: readonly string[]): Promise<Removal> {
     for (const file of names.map((name) => this.pathTo(name))) await this.unlessMissing(file, fs.promises.unlink(file));
     // Only an empty folder can be removed. The folders at the top stay.

@@ -1,16 +1,11 @@
 import { ReadableStream } from 'node:stream/web';
 import { RefusedError, UsageError } from '../../errors.ts';
 import { readTextFile } from '../../system/text-file.ts';
-import { openAgeFile, toAgeKey } from './age-segment.ts';
 import type { Chunks } from './object-store.ts';
 
 const MAX_IDENTITY_BYTES = 64 << 10;
 
-export interface Transform {
-  (content: Chunks): Promise<Chunks>;
-  /** A quicker way for content that is in memory. It returns null for what it cannot handle. */
-  readonly atOnce?: (content: Buffer) => Buffer | null;
-}
+export type Transform = (content: Chunks) => Promise<Chunks>;
 
 export const UNCHANGED: Transform = async (content) => content;
 
@@ -50,17 +45,13 @@ export async function decryptWith(identityFile: string | undefined, recipients: 
     throw wrongKey(`the key in ${identityFile} is damaged`);
   }
   if (identities.length === 0) throw wrongKey(`${identityFile} holds no private key of age`);
-  const keys = identities.flatMap((identity) => toAgeKey(identity) ?? []);
-  const decrypt = (content: Chunks) =>
+  return (content) =>
     decrypter.decrypt(ReadableStream.from(content)).catch(() => {
       throw wrongKey(`no key in ${identityFile} opens it`);
     });
-  return Object.assign(decrypt, { atOnce: (content: Buffer) => openAgeFile(keys, content) });
 }
 
 export async function transformBytes(transform: Transform, bytes: Buffer): Promise<Buffer> {
-  const whole = transform.atOnce?.(bytes) ?? null;
-  if (whole !== null) return whole;
   const chunks: Uint8Array[] = [];
   for await (const chunk of await transform([bytes])) chunks.push(chunk);
   return Buffer.concat(chunks);

@@ -3,7 +3,7 @@ import type { ObjectStore } from './object-store.ts';
 import { NEWEST_FORMAT, readJson, SNAPSHOTS, writeJson } from './record.ts';
 
 /**
- * Earlier releases would overlook the recent segments, and restore too little. They take this object for the record of
+ * Releases up to 0.4.0 would overlook the recent segments, and restore too little. They take this object for the record of
  * a snapshot in a later format, and so refuse the repository.
  */
 export const FORMAT_MARK = {
@@ -15,9 +15,6 @@ export async function hasFormatMark(store: ObjectStore): Promise<boolean> {
   return (await readJson(store, FORMAT_MARK)) !== null;
 }
 
-/** Returns whether the mark is new. */
-export async function setFormatMark(store: ObjectStore): Promise<boolean> {
-  if (await hasFormatMark(store)) return false;
-  await writeJson(store, FORMAT_MARK.name, { format: NEWEST_FORMAT });
-  return true;
+export async function setFormatMark(store: ObjectStore): Promise<void> {
+  if (!(await hasFormatMark(store))) await writeJson(store, FORMAT_MARK.name, { format: NEWEST_FORMAT });
 }

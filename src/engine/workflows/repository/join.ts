@@ -46,8 +46,8 @@ export interface Joined {
 
 /**
  * Packs each full group of consecutive segments into one object, as they are stored, so it needs no key. The segments
- * stay until the next call, which reads the joined object back before it removes them. A restore that is running
- * therefore rarely finds one gone, and an interruption loses nothing.
+ * stay until the next call, which reads the joined object back and syncs it before it removes them. A restore that is
+ * running therefore rarely finds one gone, and an interruption loses nothing.
  */
 export async function joinSegments(store: ObjectStore, history: string, options: JoinOptions = {}): Promise<Joined> {
   const { from = { lasting: 0, recent: 0 }, groupSize = JOINED_SEGMENTS, isWanted, mayRemove = true } = options;
@@ -71,6 +71,7 @@ export async function joinSegments(store: ObjectStore, history: string, options:
   const removeCovered = async (): Promise<void> => {
     if (joined === undefined || joined.covered.length === 0 || !mayRemove || result.removalFailure !== null) return;
     if ((await unlessDamaged(readStored(store, joined.segment))) === null) return;
+    await store.sync?.(joined.segment.name);
     const names = joined.covered.map(({ name }) => name);
     const removal = await resultOrError(removeAll(store, names));
     if (removal instanceof InspectorError) return void (result.removalFailure = removal);

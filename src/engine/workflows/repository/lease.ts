@@ -6,10 +6,11 @@ import { unlessFailed } from '../../live/failures.ts';
 import { hasFormatMark } from './format-mark.ts';
 import type { ObjectStore } from './object-store.ts';
 import { isGone, markThisProcess, PROCESS_MARK } from './process-mark.ts';
-import { NEWEST_FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS, type SnapshotRecord } from './record.ts';
+import { NEWEST_FORMAT, readJson, type Shipped, SHIPPED, SKEW_MS } from './record.ts';
 import { Versions } from './replaceable.ts';
 
-const NAME = 'shipper.json';
+/** The lease of formats 1 and 2, which is only read. */
+const EARLIER_NAME = 'shipper.json';
 export const LEASE_MS = 20_000;
 export const RENEW_MS = 5000;
 
@@ -36,33 +37,25 @@ const LEASE = z.object({
 
 type LeaseRecord = z.output<typeof LEASE>;
 
-/** A directory has one lease that is replaced. A bucket gets a new version for each renewal. */
+/** Each renewal is a new version. */
 class LeaseObjects {
   readonly versions: Versions<LeaseRecord>;
-  private hasLooked = false;
-  private hasVersions = false;
   private isMarked = false;
 
   constructor(private readonly store: ObjectStore) {
     this.versions = new Versions(store, 'lease', LEASE);
   }
 
+  /** Until the repository has the mark of format 3, the lease of an earlier format may be the newer one. */
   async read(): Promise<LeaseRecord | null> {
-    const readPlain = () => readJson(this.store, { name: NAME, schema: LEASE });
-    if (this.store.isBucket !== true && this.hasLooked && !this.hasVersions) return readPlain();
     const newest = await this.versions.read();
-    [this.hasLooked, this.hasVersions] = [true, newest !== null];
-    if (newest === null) return readPlain();
-    // Until the mark is set, an earlier release can ship too, and it knows only the plain name.
-    if ((this.isMarked ||= await hasFormatMark(this.store))) return newest.value;
-    const plain = await readPlain();
-    return (plain?.expiresAtMs ?? 0) > (newest.value?.expiresAtMs ?? 0) ? plain : newest.value;
+    if (newest !== null && (this.isMarked ||= await hasFormatMark(this.store))) return newest.value;
+    const earlier = await readJson(this.store, { name: EARLIER_NAME, schema: LEASE });
+    return newest === null || (earlier?.expiresAtMs ?? 0) > (newest.value?.expiresAtMs ?? 0) ? earlier : newest.value;
   }
 
   /** Replaces what `read` has returned. */
   async write(lease: LeaseRecord): Promise<void> {
-    if (this.store.isBucket !== true && !this.hasVersions)
-      return this.store.put(NAME, [Buffer.from(`${JSON.stringify(lease)}\n`)]);
     await this.versions.add(lease);
     // What it may not delete is left to a prune.
     void unlessFailed(this.versions.removeDue());
@@ -79,12 +72,6 @@ export function removeOldLeases(store: ObjectStore): Promise<void> {
 
 export async function isShipping(store: ObjectStore): Promise<boolean> {
   return (await readHeldLease(store)) !== null;
-}
-
-/** Names a running shipper that may know only format 1, in a repository that it can still read. */
-export async function findOlderShipper(store: ObjectStore, records: readonly SnapshotRecord[]): Promise<string | null> {
-  const lease = records.every(({ format }) => format === 1) ? await readHeldLease(store) : null;
-  return lease === null || lease.format !== undefined ? null : `process ${lease.pid} on ${lease.host}`;
 }
 
 export async function readHeldLease(store: ObjectStore): Promise<LeaseRecord | null> {

@@ -20,6 +20,8 @@ export interface LogListing {
 /** Yields segments that together hold all stored entries of all histories, each history in index order. */
 export async function* listWholeLog(store: ObjectStore, { after, named, skip }: LogListing): AsyncGenerator<Segment> {
   const unseen = new Set(named);
+  // Where that is cheap, a history is also found if it has lost all of its lasting objects.
+  if (store.isBucket !== true) for await (const { history } of listFolder(store, RECENT, '')) unseen.add(history);
   let filler: GapFiller | undefined;
   for await (const segment of listFolder(store, LOG, after)) {
     if (filler?.history !== segment.history) {

@@ -24,7 +24,10 @@ export type Chunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 export interface ObjectStore {
   /** As the operator named it. */
   readonly location: string;
-  /** Set if the store may keep deleted objects, and may forbid replacing or deleting one. */
+  /**
+   * Set if a policy guards the store, and not the modes of files. It may then forbid writing, replacing or deleting an
+   * object, and its listings may have to pass deleted ones. The format of the repository does not depend on that.
+   */
   readonly isBucket?: boolean;
   /** Yields the objects below a folder in the order of their names, beginning after the name `after`. */
   list(folder: string, after?: string, options?: ListOptions): AsyncIterable<ListedObject>;
@@ -32,6 +35,8 @@ export interface ObjectStore {
   get(name: string): Promise<AsyncIterable<Uint8Array> | null>;
   /** The object appears completely or not at all, and is durable when this resolves. */
   put(name: string, content: Chunks): Promise<void>;
+  /** Makes an object durable that may be left by an interrupted `put`. A store needs this if such an object is visible. */
+  sync?(name: string): Promise<void>;
   /** Removes up to `REMOVED_AT_ONCE` objects, in any order. An object that does not exist is not an error. */
   remove(names: readonly string[]): Promise<Removal>;
 }

@@ -66,6 +66,10 @@ export class PinnedStore implements ObjectStore {
     if (/\.snap(?:\.age)?$/.test(name)) this.remember();
   }
 
+  async sync(name: string): Promise<void> {
+    await this.store.sync?.(name);
+  }
+
   remove(names: readonly string[]): Promise<Removal> {
     return this.store.remove(names);
   }

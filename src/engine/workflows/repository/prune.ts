@@ -12,7 +12,7 @@ import { isExpired } from './history/logs.ts';
 import { type KeepReason, planPrune, type PrunePlan, type Retention } from './history/retention.ts';
 import type { Catalog } from './history/types.ts';
 import { joinSegments } from './join.ts';
-import { findOlderShipper, isShipping, removeOldLeases } from './lease.ts';
+import { isShipping, removeOldLeases } from './lease.ts';
 import { listEverySegment, listLasting, listRecent } from './list-log.ts';
 import { type ListedObject, type ObjectStore, removeAll } from './object-store.ts';
 import { readStored } from './read-log.ts';
@@ -125,7 +125,6 @@ async function endJournal(store: ObjectStore): Promise<void> {
 
 /** A history is listed from its first lasting object on. If the prune would leave a recent one before that, it is copied. */
 async function keepFindable(store: ObjectStore, history: string, firstNeeded: number, cleared: Cleared | null) {
-  if (store.isBucket !== true) return true;
   let lastingFrom: number | undefined;
   for await (const { first, tip } of listLasting(store, history, 0)) {
     if (tip.index < firstNeeded) continue;
@@ -144,10 +143,8 @@ async function keepFindable(store: ObjectStore, history: string, firstNeeded: nu
 /** Does what a shipper leaves undone if it may not delete. None of it is needed for a restore. */
 async function tidyUp(store: ObjectStore, catalog: Catalog, { kept }: PrunePlan, cleared: Cleared | null) {
   const result = { joined: 0, objects: 0, bytes: 0, damaged: [] as DamagedObject[] };
-  // A version that knows only format 1 takes joined segments for missing ones.
-  const mayJoin = (await findOlderShipper(store, catalog.contents.records)) === null;
   for (const history of new Set(Array.from(kept.keys(), (backup) => backup.history))) {
-    if (history === null || !mayJoin) continue;
+    if (history === null) continue;
     const from = { lasting: 0, recent: firstRecent(cleared, history) };
     const joined = await unlessFailed(joinSegments(store, history, { from }));
     if (joined === null) continue;
@@ -157,6 +154,7 @@ async function tidyUp(store: ObjectStore, catalog: Catalog, { kept }: PrunePlan,
     result.damaged.push(...joined.damaged);
   }
   await unlessFailed(removeOldLeases(store));
+  // Only a bucket has to pass deleted objects in its listings.
   if (store.isBucket === true) await unlessFailed(recordCleared(store, catalog, cleared));
   return result;
 }

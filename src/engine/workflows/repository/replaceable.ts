@@ -28,7 +28,7 @@ export async function readReplaceable<T>(store: ObjectStore, kind: Replaceable<T
   return newest === null ? plain : newest.value;
 }
 
-/** Uses the plain name, which earlier releases read, until the bucket refuses that once. */
+/** Uses the plain name until the bucket refuses that once. */
 export async function writeReplaceable<T extends object>(store: ObjectStore, kind: Replaceable<T>, value: T) {
   const versions = versionsOf(store, kind);
   if ((await versions.read()) === null) {
@@ -97,9 +97,10 @@ export class Versions<T> {
     for (; number < oldestKept; number += FOLDER_SIZE) await removeAll(this.store, await list(number));
   }
 
-  /** Reading costs a twelfth of what listing does. */
+  /** In a bucket, reading costs a twelfth of what listing does. A network filesystem may cache that a file is absent. */
   private async readFromKnown(): Promise<{ number: number; content: Buffer } | null> {
-    if (this.known === null || performance.now() - this.known.at > TRUST_MS) return null;
+    if (this.store.isBucket !== true || this.known === null || performance.now() - this.known.at > TRUST_MS)
+      return null;
     const { number } = this.known;
     const [content, next] = await Promise.all([this.get(number), this.get(number + 1)]);
     if (next === null) return content && { number, content };

@@ -14,7 +14,7 @@ import { describeUnplaced } from './history/findings.ts';
 import { mayBeRefused, type Observed, type Placement } from './history/placement.ts';
 import { describePoint } from './history/target.ts';
 import type { Catalog, Timeline } from './history/types.ts';
-import { findOlderShipper, isShipping } from './lease.ts';
+import { isShipping } from './lease.ts';
 import type { Chunks, ObjectStore } from './object-store.ts';
 import {
   FORMAT,
@@ -96,10 +96,8 @@ export async function saveToRepository(
 
     const name = nameByTime(taken.takenAtMs);
     const object = nameObject(name, recipients);
-    const older = isShipper ? null : await findOlderShipper(store, catalog.contents.records);
-    const keepsFormat = older !== null && admitted.fitsFormat1;
     const record: SnapshotRecord = {
-      format: keepsFormat ? 1 : FORMAT,
+      format: FORMAT,
       object,
       ...(await upload(store, object, await encrypt(read()), (bytes) =>
         options.progress?.(bytes, taken.bytes, object),
@@ -111,7 +109,7 @@ export async function saveToRepository(
       fork: taken.report.fork,
       clusterId,
       history: isShipper ? nameHistory(name, place.timeline, tagCluster({ clusterId, recipients })) : null,
-      ...(!keepsFormat && place),
+      ...place,
       completeAt: taken.isCurrent ? askedAt : null,
       needs: (taken.report.needs ?? []).map(({ detail }) => detail),
       sealId: taken.origin.sealId,
@@ -123,11 +121,7 @@ export async function saveToRepository(
       record,
       taken,
       relation,
-      findings: [
-        ...warnIfUnconfirmed(taken),
-        ...explainPlacement(catalog, record, relation),
-        ...(older === null || keepsFormat ? [] : [warnOfOlderShipper(older)]),
-      ],
+      findings: [...warnIfUnconfirmed(taken), ...explainPlacement(catalog, record, relation)],
     };
   });
 }
@@ -207,13 +201,6 @@ function explainPlacement({ timelines: [newest] }: Catalog, record: SnapshotReco
   const fix =
     'That is expected after a restore or a forced recovery. Otherwise, find out why the cluster has lost writes';
   return [finding('history-replaced', 'warn', message, { fix })];
-}
-
-function warnOfOlderShipper(shipper: string): Finding {
-  const message = `this snapshot needs format ${FORMAT}, and the shipper (${shipper}) stops at its next snapshot if it knows only format 1`;
-  return finding('shipper-outdated', 'warn', message, {
-    fix: 'Upgrade the tool on that host, and restart the shipper',
-  });
 }
 
 function refuseStranger({ location }: ObjectStore, known: SnapshotRecord): RefusedError {

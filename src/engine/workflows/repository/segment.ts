@@ -7,7 +7,7 @@ import type { LogIndex, LogPosition } from '../../model/raft.ts';
 import type { ListedObject } from './object-store.ts';
 
 export const LOG = 'log';
-/** In a bucket, segments wait in this folder until they are joined. */
+/** Segments wait in this folder until they are joined. */
 export const RECENT = 'recent';
 /** A segment ends with the entry that takes it beyond this size. */
 export const SEGMENT_BYTES = 4 << 20;

@@ -17,8 +17,6 @@ export interface Admitted {
   readonly placement: Placement;
   /** If the cluster does not show its id, a snapshot inherits that of the backups that it continues. */
   readonly clusterId: string | null;
-  /** Format 1 cannot say that a snapshot does not continue the others. */
-  readonly fitsFormat1: boolean;
   /** Whether it ends a standing refusal. A snapshot that could not be placed proves nothing about the cluster. */
   readonly liftsRefusal: boolean;
 }
@@ -39,7 +37,6 @@ export function judgeSnapshot(catalog: Catalog, observed: Observed, isGuarded: b
     verdict: 'admitted',
     placement,
     clusterId: observed.clusterId ?? inheritedId ?? null,
-    fitsFormat1: relation === 'first' || relation === 'continues',
     liftsRefusal: catalog.refusal !== null && relation !== 'unplaced',
   };
 }

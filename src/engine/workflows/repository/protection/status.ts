@@ -10,7 +10,6 @@ import { findWeakness } from '../history/weakness.ts';
 import { type ReadBackPromise, readHeldLease } from '../lease.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { type Omission, readOmission, type Sighting, updateOmission } from '../omission.ts';
-import { NEWEST_FORMAT } from '../record.ts';
 import { chooseAgeLimit } from './age-limit.ts';
 import { checkProof, checkVerification, describeTime, READ_THE_LOG } from './attempt-checks.ts';
 import { checkEncryption, checkOmission } from './content-checks.ts';
@@ -130,11 +129,9 @@ function toTime(atMs: number): string | null {
 }
 
 function checkWeakness(weakness: string, { shipper }: ProtectionFacts): DoctorCheck {
-  // Earlier releases do not read the record of damage.
-  const isHealing = (shipper?.format ?? 0) >= NEWEST_FORMAT;
-  const save = 'Take a new snapshot with snapshot save --repo';
+  const save = 'Take a new snapshot with snapshot save --repo, or start snapshot follow';
   const wait = `The shipper on ${shipper?.host} takes a new snapshot by itself. If this stays for minutes, read its log`;
-  return wrong('backup', weakness, shipper === null ? `${save}, or start snapshot follow` : isHealing ? wait : save);
+  return wrong('backup', weakness, shipper === null ? save : wait);
 }
 
 /** The newest snapshot that a majority has confirmed, and the time before which it holds every write. */
@@ -176,13 +173,11 @@ function checkLoss(
   if (nowMs - completeMs > maxAgeMs)
     return wrong('backup', `${loss}, which is more than --max-age`, shipper === null ? CHECK_THE_JOB : READ_THE_LOG);
   if (shipper !== null) {
-    if (nowMs - Math.max(completeMs, shippedMs) > BEHIND_MS + (shipper.intervalMs ?? 0))
+    if (nowMs - completeMs > BEHIND_MS + (shipper.intervalMs ?? 0))
       return wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
     if (shipper.doubt !== undefined)
       return warning('backup', `${loss}, but ${shipper.doubt.message}`, shipper.doubt.hint);
-    if (shipper.format !== undefined) return good('backup', `${loss}, at most`);
-    const doubt = `The shipper on ${shipper.host} is of an older version, which does not prove its log complete`;
-    return warning('backup', `${loss}, at most. ${doubt}`, 'Upgrade the tool on that host, and restart the shipper');
+    return good('backup', `${loss}, at most`);
   }
   const schedule = tasks.snapshot;
   // A shipper that has run since then need not have written that record.

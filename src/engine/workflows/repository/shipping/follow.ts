@@ -132,7 +132,7 @@ export class Follower {
   /** Runs one round, and reports a failure as an event. */
   async *step(): AsyncGenerator<FollowEvent> {
     this.nextRoundAt = performance.now() + this.intervalMs;
-    for (const part of [this.shipper, this.joiner, this.readBack]) {
+    for (const part of [this.joiner, this.readBack]) {
       const problem = part.takeProblem();
       if (problem !== null) yield { event: 'problem', ...problem };
     }

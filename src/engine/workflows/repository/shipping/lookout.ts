@@ -51,6 +51,6 @@ export class Lookout {
     if (!reaches || findWeakness(catalog) !== null) checked.reason = 'gap';
     else if (base.recipients.length === 0 && findRecordedRecipients(catalog).length > 0) checked.reason = 'new-keys';
     // A lifecycle rule may have removed it.
-    if (store.isBucket === true && reaches) await setFormatMark(store);
+    if (reaches) await setFormatMark(store);
   }
 }

@@ -41,11 +41,6 @@ export interface Problem {
   readonly hint: string;
 }
 
-const NEW_FORMAT: Problem = {
-  message: 'this repository has format 3 from now on, which releases up to 0.4.0 refuse',
-  hint: 'Upgrade the tool wherever it uses this repository, including the shippers that stand by',
-};
-
 export type ShipperEvent =
   | { readonly event: 'snapshot'; readonly reason: HistoryStart; readonly object: string; readonly index: LogIndex }
   | { readonly event: 'resumed'; readonly history: string; readonly index: LogIndex }
@@ -67,7 +62,6 @@ export class Shipper {
   readonly plain = new PlainSegments();
   /** What the shipped entries have written outside the backup. Whoever has recorded that resets it. */
   omitted: OmittedWrite | null = null;
-  private problem: Problem | null = null;
   private hasTriedBucket = false;
 
   constructor(
@@ -84,12 +78,6 @@ export class Shipper {
 
   get needsSnapshot(): boolean {
     return this.state.name === 'needs-snapshot';
-  }
-
-  takeProblem(): Problem | null {
-    const { problem } = this;
-    this.problem = null;
-    return problem;
   }
 
   apply(input: ShipperInput): void {
@@ -149,7 +137,7 @@ export class Shipper {
         : findBreak(end, { state, own, recipients, hasRevisions: countsRevisions(source.kind) });
     if (reason !== null) return this.apply({ type: 'no-history', reason });
     const history = { ...end.history, undecodable };
-    await this.adopt({ type: 'resumed', history }, true);
+    await this.adopt({ type: 'resumed', history });
     yield { event: 'resumed', history: history.name, index: history.cursor.index };
   }
 
@@ -184,13 +172,12 @@ export class Shipper {
       probedAt: null,
     };
     const continues = relation === 'continues';
-    await this.adopt({ type: 'snapshot-stored', history, continues, at: performance.now() }, relation !== 'first');
+    await this.adopt({ type: 'snapshot-stored', history, continues, at: performance.now() });
     return { event: 'snapshot', reason: relation === 'replaces' ? 'restored' : reason, object, index };
   }
 
-  /** @param wasInUse Whether the repository held backups before. */
-  private async adopt(input: ShipperInput, wasInUse: boolean): Promise<void> {
-    if (this.store.isBucket === true && (await setFormatMark(this.store)) && wasInUse) this.problem = NEW_FORMAT;
+  private async adopt(input: ShipperInput): Promise<void> {
+    await setFormatMark(this.store);
     this.apply(input);
     this.lookout.reset();
   }
@@ -205,11 +192,9 @@ export class Shipper {
     const first = cursor.index + 1;
     const name = nameSegment({ history, first, tip: batch.tip, atMs }, stored);
     // A history is found by its lasting objects, so its first segment is one of them.
-    const isLasting = this.store.isBucket !== true || cursor.isSnapshot === true;
-    const object = `${isLasting ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`;
+    const object = `${cursor.isSnapshot === true ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`;
     await this.store.put(object, [stored]);
-    // Only format 3 has joined objects that are encrypted as a whole.
-    if (this.store.isBucket === true && base.recipients.length > 0) this.plain.add(object, packed);
+    if (base.recipients.length > 0) this.plain.add(object, packed);
     this.omitted = addOmitted(this.omitted, batch.omitted);
     this.apply({ type: 'uploaded', batch, atMs });
     return { event: 'shipped', from: first, index: batch.tip.index, bytes: stored.length };
