@@ -1,7 +1,7 @@
 import { UnreachableError } from '../../errors.ts';
 import { UNFINISHED } from '../repository/directory-store.ts';
 import type { Chunks, ObjectStore } from '../repository/object-store.ts';
-import { LOG } from '../repository/segment.ts';
+import { parseSegment } from '../repository/segment.ts';
 
 /** The number of uploads of the log that succeed. */
 const WHOLE_UPLOADS = 3;
@@ -26,7 +26,7 @@ export class DrillRepository implements ObjectStore {
 
   async put(name: string, content: Chunks): Promise<void> {
     if (this.isCutOff) throw new UnreachableError('the shipper of the drill is gone', 'Run the drill again');
-    const isLast = name.startsWith(`${LOG}/`) && ++this.uploads > WHOLE_UPLOADS;
+    const isLast = parseSegment({ name, bytes: 0 }) !== null && ++this.uploads > WHOLE_UPLOADS;
     const storedName = isLast ? `${UNFINISHED}/lost-upload` : name;
     const upload = this.store.put(storedName, content);
     this.written.set(storedName, upload);
