@@ -3,7 +3,7 @@ import { FIRST_SEEDS, PLANTED_FAULTS, PLANTED_NEGLECT } from './model/planted.ts
 import { runSimulated } from './model/run-simulated.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
-const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 400];
+const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 200];
 /** Seeds that once failed in the soak. */
 const FAILED_SEEDS = [104_438];
 

@@ -105,7 +105,7 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     tool(['snapshot', 'save', ...repo, ...store.words]);
     await write(5);
     await shipWrites(20);
-    fs.rmSync(at(`repo/snapshots/${fs.readdirSync(at('repo/snapshots')).sort().at(-2)}`));
+    fs.rmSync(at(`repo/${tool(['snapshot', 'list', ...repo]).data.snapshots[0].object.replace('.snap', '.json')}`));
     assert.deepEqual(rules(tool(['snapshot', 'verify', ...repo], 3)), ['repository-unexplained']);
     const [log, prune] = [listLog(), ['snapshot', 'prune', ...repo, '--keep', '1', '--execute']];
     tool(prune, 3);
@@ -137,7 +137,8 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     );
     assert.deepEqual(rules(tool(next[0]!.split(' ').slice(1))), ['repository-unexplained']);
     assert.equal(tool(['inspect', 'keys', ...repo], 4).error?.rule, 'log-gap');
-    assert.deepEqual(rules(preview(['--replay', at('n1')])).includes('entries-missing'), false);
+    const replay = ['--replay', at('n1'), '--override', 'history-unproven'];
+    assert.deepEqual(rules(preview(replay)).includes('entries-missing'), false);
     shipper.child.kill('SIGCONT');
     await shipper.catchUp();
     assert.equal(await countRestored(), 10);

@@ -11,7 +11,7 @@ import type { Counts } from './judge.ts';
 import { SimulatedWorld } from './simulated.ts';
 
 const DAY_MS = 86_400_000;
-const DAYS = 90;
+const DAYS = 60;
 /** The simulated shipper renews its lease in the first round after ten seconds. */
 const ROUND_MS = 10_500;
 const RETURN_MS = 600_000;

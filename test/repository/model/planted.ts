@@ -97,4 +97,6 @@ export const PLANTED_NEGLECT: Readonly<Record<string, readonly Edit[]>> = {
 export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'prune takes a log without a record for garbage': 1789,
   'the guard against an empty cluster ignores the shipped log': 1071,
+  'a restore does not say that the cluster was replaced': 18,
+  'a follower that is behind vouches for the backup': 56,
 };
