@@ -160,7 +160,11 @@ describe('live: keys from a repository of etcd', function () {
     await shipper.catchUp();
     await trio.kill('n1');
     await trio.run('n1', '3.5');
-    await until('a snapshot after the upgrade', async () => shipper.stdout.split('"event":"snapshot"').length > 2, 60_000);
+    await until(
+      'a snapshot after the upgrade',
+      async () => shipper.stdout.split('"event":"snapshot"').length > 2,
+      60_000,
+    );
     await writeAndDelete('app/new');
     await save();
     const preview = restore();
