@@ -114,7 +114,7 @@ function withProcedure(chosen: Chosen, sources: Sources): Chosen {
 }
 
 /** The earlier member of a host is removed before it joins, which uses up its id. A join that is continued keeps its id. */
-function listAtJoin(
+export function listAtJoin(
   list: MemberList,
   joiner: SurveyedHost,
   hosts: readonly SurveyedHost[],
