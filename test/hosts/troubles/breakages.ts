@@ -204,7 +204,6 @@ export const BREAKAGES: readonly Breakage[] = [
     cause: 'recovery-leftover',
     title: 'a peers.json is malformed',
     products: HASHICORP,
-    endsAtRemedy: true,
     make: (bed) =>
       whileStopped(
         'echo "[{" >$(dirname $db)/peers.json; chown $unit $(dirname $db)/peers.json',
