@@ -69,12 +69,6 @@ function messagePage(page) {
   ];
 }
 
-/** The anchor keeps the links to a product's section of earlier releases working. */
-function pageLink({ name, title }) {
-  const anchor = title.toLowerCase().replaceAll(' ', '-');
-  return `- <a id="${anchor}"></a>[Messages of ${title}](troubleshooting/${name}.md)`;
-}
-
 function causeSection({ id, summary, check, repair, returns }) {
   const command = ['recover', 'replace'].includes(returns) ? ' Use [`recover run`](guide/3-recover.md) for that.' : '';
   return [`### ${id}`, '', `${summary}.`, '', `- **Check:** ${check}.`, `- **Repair:** ${repair}.${command}`, ''];
@@ -95,7 +89,7 @@ const index = [
   '',
   '## Messages',
   '',
-  ...pages.map(pageLink),
+  ...pages.map(({ name, title }) => `- [Messages of ${title}](troubleshooting/${name}.md)`),
   '',
   '## Causes',
   '',

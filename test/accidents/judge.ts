@@ -185,7 +185,7 @@ export class Trial {
     if (planned.exit.code !== 0) return refusal(planned);
     const { source, cluster, planId, why } = planned.data;
     const isInPlace = this.seed % 2 === 0;
-    const consent = ['--execute', '--yes', '--confirm', cluster.clusterId ?? planId, ...override];
+    const consent = ['--execute', '--confirm', cluster.clusterId ?? planId, ...override];
     const applied = this.tool('recover', 'apply', 'plan.json', ...(isInPlace ? [] : ['--into', 'result']), ...consent);
     if (applied.exit.code !== 0) return refusal(applied);
     const { verdict, safeTo, inDoubt } = why.loss;

@@ -119,27 +119,4 @@ describe('help', () => {
     const { flags } = await Parser.parse(['key', '--service-stop', 'stop.sh'], definition);
     assert.deepEqual(givenFlags(definition.flags, flags), { 'service-stop': 'stop.sh' });
   });
-
-  // The file joins the contract.json of all releases. Add to it after a release, and never remove from it.
-  it('accepts every released command and flag, whether or not the help shows it', async () => {
-    const samples: Record<string, string> = { '<duration>': '5s', '<period>': '5s', '<term:index>': '3:3' };
-    for (const line of read('test/testdata/released-flags.txt').trim().split('\n')) {
-      const [command = '', released = ''] = line.split(': ');
-      const { flags } = await definitionOf(command.replace(' ', ':'));
-      for (const [word = '', values] of released.split(' ').map((flag) => flag.split('='))) {
-        const found = Object.entries(flags).find(([name, { char, aliases = [] }]) =>
-          [name, char, ...aliases].includes(word.replace(/^-+/, '')),
-        );
-        assert.ok(found, `${command} ${word}`);
-        const [name, flag] = found;
-        const number = String('min' in flag ? flag.min : 3);
-        const sample = flag.type === 'option' ? (flag.options?.[0] ?? samples[String(flag.helpValue)] ?? number) : '';
-        for (const value of values?.split('|') ?? [undefined]) {
-          const argv = value === undefined ? [word] : [word, value === 'value' ? sample : value];
-          const parsed = await Parser.parse(argv, { flags: { [name]: { ...flag, dependsOn: [] } } });
-          assert.notEqual(parsed.flags[name], undefined, `${command} ${word}`);
-        }
-      }
-    }
-  });
 });

@@ -89,7 +89,6 @@ describe('the tool as shipped', function () {
         'no-color',
         'quiet',
         'verbose',
-        'yes',
         'override',
         'timeout',
         'redact',

@@ -68,15 +68,14 @@ describe('a place next to the right one', function () {
 });
 
 describe('flags to type again', () => {
-  it('are those that were given, and no defaults or hidden ones', () => {
+  it('are those that were given, and no defaults', () => {
     const flags = {
       name: Flags.string(),
       many: Flags.string({ multiple: true }),
       count: Flags.integer({ default: 3 }),
       switch: Flags.boolean(),
-      old: Flags.boolean({ hidden: true }),
     };
-    assert.deepEqual(givenFlags(flags, { name: 'a b', many: ['x', 'y'], count: 3, switch: true, old: true }), {
+    assert.deepEqual(givenFlags(flags, { name: 'a b', many: ['x', 'y'], count: 3, switch: true }), {
       name: 'a b',
       many: ['x', 'y'],
       switch: true,

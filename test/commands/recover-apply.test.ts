@@ -91,7 +91,6 @@ describe('recover apply, status, undo', function () {
     const without = run('recover', 'apply', '--execute');
     assert.equal(without.code, 2);
     assert.match(without.stderr, /--confirm 8c6d8b45/);
-    assert.equal(run('recover', 'apply', '--execute', '--yes').code, 2);
     assert.equal(run('recover', 'apply', '--execute', '--confirm', 'ffffffff').code, 4);
     assert.equal(
       run('recover', 'apply', '--execute', '--confirm', '8c6d8b45', '--override', 'process-running').code,

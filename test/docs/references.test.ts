@@ -15,45 +15,23 @@ const pages = [
 const sources = ['src', 'test', 'scripts', 'bin'].flatMap((folder) => walk(folder, '.ts', '.mjs', '.cjs', '.js'));
 const commands = Object.keys(JSON.parse(read('test/testdata/contract.json')) as Record<string, unknown>);
 
-/** The pages that releases name in a message or as the way to install. Only these leave a stub when they move. */
-const RELEASED = [
-  'drills',
-  'install',
-  'refusals',
-  'runbooks',
-  'statefulsets',
-  'stores',
-  'troubleshooting',
-  'formats/lmdb',
-  'formats/native',
-  'formats/repository',
-].map((name) => `${name}.md`);
 const INDEX = 'docs/README.md';
 /** Some long pages are the target of hundreds of links, so each page is parsed only once. */
 const anchorsByPage = new Map<string, string[]>();
-/** A stub has only a title and one line, which says where the page has gone. */
-const stubs = new Set(walk('docs', '.md').filter((page) => read(page).trim().split(/\n+/).length <= 2));
 
 describe('references', () => {
-  it('of released versions still lead to a page', () => {
-    assert.deepEqual(
-      RELEASED.filter((target) => !isLinkTarget(INDEX, target)),
-      [],
-    );
-  });
-
-  it('in messages, help, alert rules and examples lead to a page that has not moved', () => {
+  it('in messages, help, alert rules and examples lead to a page', () => {
     const named = ['src', 'deploy', 'drills', 'examples']
       .flatMap((folder) => walk(folder, ''))
       .flatMap((file) => findNamedPages(file).map((target) => ({ file, target })));
     assert.ok(named.length > 0);
     assert.deepEqual(
-      named.filter(({ target }) => !isCurrentTarget('README.md', target)),
+      named.filter(({ target }) => !isLinkTarget('README.md', target)),
       [],
     );
   });
 
-  it('lead from the index to every page, except those that only point to a new place', () => {
+  it('lead from the index to every page', () => {
     const reached = new Set([INDEX]);
     for (const page of reached)
       for (const target of linksOf(page)) {
@@ -62,9 +40,8 @@ describe('references', () => {
         for (const next of path.extname(file) === '' ? walk(file, '.md') : [file])
           if (next.endsWith('.md')) reached.add(next);
       }
-    const isPointer = (page: string): boolean => RELEASED.includes(path.relative('docs', page)) && stubs.has(page);
     assert.deepEqual(
-      walk('docs', '.md').filter((page) => !reached.has(page) && !isPointer(page)),
+      walk('docs', '.md').filter((page) => !reached.has(page)),
       [],
     );
   });
@@ -77,10 +54,10 @@ describe('references', () => {
     );
   });
 
-  it('lead from one page to another that has not moved, and to headings that are there', () => {
+  it('lead from one page to another, and to headings that are there', () => {
     const lost = pages.flatMap((page) =>
       linksOf(page)
-        .filter((target) => !isCurrentTarget(page, target))
+        .filter((target) => !isLinkTarget(page, target))
         .map((target) => `${page}: ${target}`),
     );
     assert.deepEqual(lost, []);
@@ -172,17 +149,10 @@ function isLinkTarget(page: string, target: string): boolean {
   return heading === undefined || listAnchors(full).includes(heading);
 }
 
-function isCurrentTarget(page: string, target: string): boolean {
-  const [file = ''] = target.split('#');
-  return isLinkTarget(page, target) && !stubs.has(path.join(path.dirname(page), file));
-}
-
 function listAnchors(page: string): string[] {
   const known = anchorsByPage.get(page);
   if (known !== undefined) return known;
-  const text = read(page);
-  const explicit = [...text.matchAll(/<a id="([^"]+)">/g)].map(([, id]) => id as string);
-  const anchors = [...headings(text), ...explicit];
+  const anchors = headings(read(page));
   anchorsByPage.set(page, anchors);
   return anchors;
 }

@@ -56,7 +56,7 @@ describe('recover run on three hosts with etcd', function () {
     const bed = theBed();
     await bed.stopService(2);
     await bed.root(2, 'rm /var/lib/etcd/member/wal/*.wal; echo mine > /var/lib/etcd/member/note');
-    const unconfirmed = await recoverRun(bed, ['--execute', '--yes']);
+    const unconfirmed = await recoverRun(bed, ['--execute']);
     assert.equal(unconfirmed.code, 2, unconfirmed.said);
 
     const result = await previewAndExecute(bed, 'replace');

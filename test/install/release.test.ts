@@ -8,8 +8,6 @@ import { ROOT, runNode } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 const CHART = 'deploy/helm/raft-protect/Chart.yaml';
-const FLAGS = 'test/testdata/released-flags.txt';
-const CONTRACT = 'test/testdata/contract.json';
 const COPIED = [
   'scripts/release',
   'package.json',
@@ -18,8 +16,6 @@ const COPIED = [
   '.gitignore',
   'deploy',
   'man/raft-inspector.1',
-  FLAGS,
-  CONTRACT,
 ];
 
 describe('a release', () => {
@@ -77,16 +73,13 @@ describe('a release', () => {
       assertRefused(reason, '--node', node);
     });
 
-  it('gets its version into the chart, the manifest and the changelog, and keeps every released flag', () => {
+  it('gets its version into the chart, the manifest and the changelog', () => {
     write('package.json', JSON.stringify({ version: '99.0.0' }));
     write('CHANGELOG.md', '## Unreleased\n\n## 0.1.0\n');
-    write(FLAGS, 'gone: --old\nversion: --format=xml\n');
-    write(CONTRACT, JSON.stringify({ version: { flags: ['--format -f <table|json> required', '--json'] } }));
     const { code, stderr } = runNode([path.join(checkout, 'scripts/release/set-version.mjs')]);
     assert.equal(code, 0, stderr);
     // npm itself writes the first of these, and `npm run docs` the second.
     const left = findOtherVersions(checkout).map((sentence) => sentence.split(' ')[0]);
     assert.deepEqual(left, ['package-lock.json', 'man/raft-inspector.1']);
-    assert.equal(read(FLAGS), 'gone: --old\nversion: --format=json|table --format=xml --json -f=json|table\n');
   });
 });

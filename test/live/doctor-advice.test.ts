@@ -81,7 +81,7 @@ describe('live: the advice of doctor works on etcd', function () {
       await fillTo(3_500_000);
       const full = run('doctor', ...trio.words, ...HAS_ROOM);
       assert.deepEqual([full.code, full.check('alarms').ok, full.steps()], [3, true, ['compact', 'defragment n1']]);
-      assert.equal(run('doctor', ...trio.words, '--execute', '--yes', ...HAS_ROOM).code, 2);
+      assert.equal(run('doctor', ...trio.words, '--execute', ...HAS_ROOM).code, 2);
       assert.equal(run(...splitWords(full.envelope.next[0] ?? '').slice(1)).envelope.data.state, 'done');
     });
 

@@ -8,7 +8,6 @@ import type { Salvage } from '../../src/engine/model/salvage.ts';
 import { findEtcd, type StartedEtcd, startEtcd } from '../../src/engine/products/etcd/server.ts';
 import { overwrite } from '../helpers/bolt-damage.ts';
 import { ensureBuilt, runCli, runJson, runNode } from '../helpers/cli.ts';
-import { releasedBuild, SALVAGE_RELEASE } from '../helpers/released-build.ts';
 import { skipSaying, skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { until } from '../helpers/until.ts';
@@ -471,54 +470,5 @@ describe('live: the salvage of the only etcd member, whose first log entries are
     assert.notEqual((await post('auth/authenticate', { name: '/user/001', password: PASSWORD })).error, undefined);
     ({ token } = await post<{ token: string }>('auth/authenticate', { name: 'root', password: 'another one' }));
     assert.deepEqual(await readKeys(), written);
-  });
-
-  describe('with a plan of the release that used only one stretch of the log', () => {
-    let bin: string;
-
-    before(function () {
-      const released = releasedBuild(SALVAGE_RELEASE);
-      if ('missing' in released) return skipSaying(this, released.missing);
-      ({ bin } = released);
-    });
-
-    /** Checks that this version builds the same db from the plan as that release, and starts etcd on it. */
-    async function applyEarlierPlan(env: Record<string, string> = {}): Promise<Salvage> {
-      for (const name of ['plan.json', 'earlier', 'result']) fs.rmSync(place(name), { recursive: true, force: true });
-      const runEarlier = (...words: string[]): void => {
-        const { code, stdout, stderr } = runNode([bin, ...words], { cwd: root, members: 'own', env });
-        assert.equal(code, 0, stdout + stderr);
-      };
-      runEarlier('recover', 'plan', 'damaged', '--salvage', '-o', 'plan.json');
-      const plan = JSON.parse(fs.readFileSync(place('plan.json'), 'utf8')) as RecoveryPlan;
-      const apply = ['recover', 'apply', 'plan.json', '--execute', '--confirm', plan.cluster.clusterId ?? '', '--into'];
-      runEarlier(...apply, 'earlier');
-      const { code, stdout } = tool(...apply, 'result');
-      assert.equal(code, 0, stdout);
-      assert.ok(readUsed(place('result', DB)).equals(readUsed(place('earlier', DB))));
-      await start('result');
-      return plan.salvage ?? assert.fail('the plan has no salvage');
-    }
-
-    it('builds an exact repair', async () => {
-      damage((db) => loseLeaf(db, 'changed later'));
-      assert.equal((await applyEarlierPlan()).result, 'exact');
-      assert.deepEqual(await readKeys(), written);
-    });
-
-    it('takes nothing from the entries before a hole', async () => {
-      damage((db) => loseLeaf(db, valueOf('/new/020')));
-      loseSector('damaged', 'value of /new/050');
-      assert.equal((await applyEarlierPlan()).result, 'partial');
-      assert.ok(!(await readKeys()).has('/new/020'));
-    });
-
-    it('takes no users from the log', async () => {
-      await loseUsers();
-      await applyEarlierPlan({ ETCDCTL_USER: 'root:another one' });
-      assert.notEqual((await post('auth/authenticate', { name: '/user/001', password: PASSWORD })).error, undefined);
-      ({ token } = await post<{ token: string }>('auth/authenticate', { name: 'root', password: 'another one' }));
-      assert.deepEqual(await readKeys(), written);
-    });
   });
 });

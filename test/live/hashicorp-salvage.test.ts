@@ -35,7 +35,7 @@ describe('live: real servers on salvaged data', function () {
     const planned = runCli(['recover', 'plan', at('damaged'), '-o', 'plan.json', ...flags], { cwd: root });
     assert.equal(planned.code, 0, planned.stdout + planned.stderr);
     const plan = JSON.parse(fs.readFileSync(at('plan.json'), 'utf8')) as RecoveryPlan;
-    const consent = ['--execute', '--yes', '--confirm', plan.planId];
+    const consent = ['--execute', '--confirm', plan.planId];
     const applied = runCli(['recover', 'apply', 'plan.json', '--into', 'result', ...consent], { cwd: root });
     assert.equal(applied.code, 0, applied.stdout + applied.stderr);
     assert.ok(plan.salvage);
@@ -159,7 +159,7 @@ describe('live: real servers on salvaged data', function () {
       const keys = await listKeys();
       assert.ok(keys.length > 40 && keys.includes('key-10') && keys.includes('key-50'), keys.join());
       await fetch(`http://127.0.0.1:${ports.http}/v1/kv/key-?recurse`, { method: 'DELETE' });
-      const cluster = ['--endpoint', `http://127.0.0.1:${ports.http}`, '--execute', '--yes'];
+      const cluster = ['--endpoint', `http://127.0.0.1:${ports.http}`, '--execute'];
       const restored = runCli(['kv', 'restore', '--prefix', 'key-', '--source', at('damaged'), ...cluster], {
         cwd: root,
       });

@@ -105,7 +105,7 @@ describe('live: accidents on the disk of a Vault server, which is the judge', fu
     const planned = runCli(['recover', 'plan', directory, '--id', 'm=v1', '-o', file, ...flags], { cwd: root });
     assert.equal(planned.code, 0, planned.stderr);
     const { planId } = JSON.parse(fs.readFileSync(file, 'utf8')) as { planId: string };
-    const words = ['recover', 'apply', file, '--into', into, '--execute', '--yes', '--confirm', planId, ...flags];
+    const words = ['recover', 'apply', file, '--into', into, '--execute', '--confirm', planId, ...flags];
     const applied = runCli(words, { cwd: root });
     assert.equal(applied.code, 0, applied.stderr);
     return into;

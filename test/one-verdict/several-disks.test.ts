@@ -33,7 +33,7 @@ describe('one verdict on several disks', () => {
     const edit: MadeVault['edit'] = (pairs) => pairs.set('logical/key-11', sealedValue('other', 200));
     const places = disks({ first: 40 }, { first: 40, edit });
     assertNoComfort(places);
-    const rules = runJson(['inspect', 'fsck', ...places, '--deep']).envelope.findings.map(({ rule }) => rule);
+    const rules = runJson(['inspect', 'fsck', ...places]).envelope.findings.map(({ rule }) => rule);
     assert.deepEqual(rules, ['states-differ']);
   });
 

@@ -118,6 +118,7 @@ export interface MembershipUse {
   readonly timeoutMs: number;
   /** Whether the run ends only when this member is healthy and caught up. */
   readonly awaits?: string;
+  readonly returnsAtCommit?: boolean;
   readonly keepsJournal?: boolean;
 }
 
@@ -241,7 +242,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
     const { awaits } = use;
     const third = awaits === undefined && !opened.isLab ? thirdVoterCommands(plan, opened.connection) : [];
     const next = [...nextCommands(use, opened, run.given), ...third];
-    if (awaits === undefined || this.globals['no-wait'] || productNamed(cluster.kind).membership.assignsIds)
+    if (awaits === undefined || use.returnsAtCommit === true || productNamed(cluster.kind).membership.assignsIds)
       return buildAnswer(shown, 'done', next, run, journal?.file);
     const { steps, failure } = await caughtUp(cluster, awaits, timeoutMs - (REAL_CLOCK.nowMs() - startedAt));
     const whole = { ...run, steps: [...run.steps, ...steps], failure };

@@ -36,9 +36,6 @@ type Relation = 'aliases' | 'dependsOn' | 'exclusive';
 /** A flag whose value is one of `options`. */
 export const choiceFlag = (options: readonly string[], summary: string) => Flags.string({ options, summary });
 
-/** A released switch that no longer has an effect, because the data is now always read completely. */
-export const retiredFlag = () => Flags.boolean({ hidden: true, summary: 'Accepted for old scripts' });
-
 /** A flag with a text value that may be repeated. */
 export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
 
@@ -70,8 +67,7 @@ export function flagsIn(helpGroup: string) {
     choice: <const T extends string>(options: readonly [T, ...T[]], summary: string) =>
       Flags.option({ options, default: options[0] })({ helpGroup, summary }),
     count: (min: number, summary: string) => Flags.integer({ helpGroup, helpValue: '<n>', min, summary }),
-    toggle: (summary: string, more: { hidden?: true; exclusive?: string[] } = {}) =>
-      Flags.boolean({ helpGroup, summary, ...more }),
+    toggle: (summary: string, more: { exclusive?: string[] } = {}) => Flags.boolean({ helpGroup, summary, ...more }),
     certificates: {
       cacert: text('<file>', 'CA certificate (PEM)'),
       cert: text('<file>', 'Client certificate (PEM)'),
@@ -86,14 +82,11 @@ export const engineFlag = flagsIn('EMBEDDED ENGINE').text;
 /** The parsed values of a set of flags. Each may be left out. */
 export type Values<F extends Interfaces.FlagInput> = Partial<Interfaces.InferredFlags<F>>;
 
-/**
- * The flags that the operator gave, for repeating them in a suggested command. Hidden flags and flags that have their
- * default value are left out.
- */
+/** The flags that the operator gave, for repeating them in a suggested command. Default values are left out. */
 export function givenFlags<F extends Interfaces.FlagInput>(definitions: F, values: Values<F>): Values<F> {
   const given = Object.entries(definitions).flatMap(([name, flag]) => {
     const value: unknown = (values as Record<string, unknown>)[name];
-    const isLeftOut = flag.hidden === true || value === undefined || value === false || value === flag.default;
+    const isLeftOut = value === undefined || value === false || value === flag.default;
     return isLeftOut
       ? []
       : [[name, flag.type === 'option' && flag.helpValue === DURATION ? spellDuration(Number(value)) : value]];
@@ -124,9 +117,7 @@ export const globalFlags = {
   'no-color': toggle('Turn colours off (NO_COLOR and TERM=dumb do the same)'),
   quiet: toggle('Do not print progress or suggested next steps to stderr', { exclusive: ['verbose'] }),
   verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
-  yes: toggle('Skip the question before the last restart of an upgrade', { hidden: true }),
   override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it'),
-  'no-wait': toggle('Do not wait for the change to take effect', { hidden: true }),
   timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
   redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({
     helpGroup,

@@ -135,9 +135,7 @@ export abstract class BaseCommand<T> extends OclifCommand {
     format: undefined,
     quiet: false,
     verbose: false,
-    yes: false,
     override: [],
-    'no-wait': false,
     timeout: undefined,
     redact: 'values',
   };

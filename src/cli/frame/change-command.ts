@@ -48,7 +48,7 @@ export interface Prompter {
 
 /**
  * Decides whether to act. Without `--execute`, a change is only previewed. A change that leaves no failure tolerance or
- * overrides a rule also needs the cluster id, from `--confirm` or typed at a terminal. `--yes` never confirms.
+ * overrides a rule also needs the cluster id, from `--confirm` or typed at a terminal.
  * @throws {UsageError} Off a terminal without `--confirm`, or with too short a one. @throws {RefusedError}
  * `confirm-mismatch`.
  * @throws {DeclinedError} When something else was typed.

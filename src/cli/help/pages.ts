@@ -33,11 +33,11 @@ const commandRow = (command: Described): Row => [nameOf(command), command.summar
 const hasContent = ({ text, commands, rows }: Section): boolean => (text ?? commands ?? rows ?? '').length > 0;
 
 /**
- * The flags that help and completion offer. The service flags are not declared as hidden, because a command that stops
- * nothing still repeats them in the commands that it suggests.
+ * The flags that help and completion offer. A command that stops nothing takes the service flags all the same,
+ * and repeats them in the commands that it suggests.
  */
 export function offeredFlags({ flags, controlsServices = false }: Described): Flag[] {
-  return Object.values(flags).filter((flag) => !flag.hidden && (controlsServices || flag.helpGroup !== 'SERVICE'));
+  return Object.values(flags).filter((flag) => controlsServices || flag.helpGroup !== 'SERVICE');
 }
 
 /** The page of a command, by its id, or of a topic. */

@@ -400,7 +400,7 @@ export const FLAG_HABITS: readonly FlagHabit[] = [
     note: 'A preview is the default: nothing changes until you add --execute',
   }),
   toggle(PREVIEW, { action: 'stop', note: 'This command has no preview. It does its work at once' }),
-  toggle('force, f, y, apply, fix, repair, commit, run, auto-approve, assume-yes, no-dry-run', {
+  toggle('force, f, y, yes, apply, fix, repair, commit, run, auto-approve, assume-yes, no-dry-run', {
     to: ['execute'],
     action: 'drop',
     note: 'Look at the preview first. It prints the command with --execute, and a refusal says how to override it',

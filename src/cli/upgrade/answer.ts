@@ -4,6 +4,7 @@ import type { MemberList } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Command, commandText, type ConnectionFlags } from '../../engine/model/command.ts';
 import { finding, type Finding } from '../../engine/model/finding.ts';
+import { isOldRelease, oldReleaseError } from '../../engine/model/old-release.ts';
 import { planUpgrade, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import type { OpenedCluster } from '../cluster/live-command.ts';
@@ -12,6 +13,12 @@ import { alreadyLines, upgradeReportLines } from '../render/upgrade.ts';
 
 export function isOver({ state }: UpgradeReport): boolean {
   return state === 'done' || state === 'unverified';
+}
+
+/** A rollback keeps the version of its upgrade, whichever release has begun it. @throws {RefusedError} `old-release`. */
+export function refuseOldUpgrade({ tool, rollBack }: UpgradePlan, report: UpgradeReport): void {
+  if (isOldRelease(tool) && rollBack === undefined && !isOver(report) && report.state !== 'aborted')
+    throw oldReleaseError('the plan of this upgrade', 'If it has not begun, make a new plan');
 }
 
 /**

@@ -68,7 +68,11 @@ export interface UpgradeRequest extends FoundUpgrade {
   readonly mayBeginAgain: boolean;
   /** Returns the faults that it takes over from the upgrade before it. */
   readonly inherit: (records: Records, own: readonly UpgradeEvent[]) => readonly NewEvent[];
-  readonly flags: Values<typeof restartFlags> & { readonly execute: boolean; readonly confirm: string | undefined };
+  readonly flags: Values<typeof restartFlags> & {
+    readonly execute: boolean;
+    readonly confirm: string | undefined;
+    readonly yes?: boolean;
+  };
   readonly extent: Pick<UpgradeRun, 'oneStep' | 'mostMembers' | 'skipsRehearsal'>;
   /** A further reason why the operator has to confirm it. */
   readonly doubt?: string | null;
@@ -189,7 +193,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
   }
 
   private async restartMembers(
-    { plan, opened, means, extent, healthyAtMs }: Prepared,
+    { plan, opened, means, extent, flags, healthyAtMs }: Prepared,
     { journal, gate, share }: Required<Pick<UpgradeRun, 'journal' | 'gate' | 'share'>>,
     onForecast: (forecast: Forecast) => void,
   ): Promise<void> {
@@ -234,7 +238,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
           const outcome = isObserved ? `is back in ${plan.to}` : 'is healthy, but its restart was not observed';
           if (!this.globals.quiet) writeError(`  ${escapeControl(withPodNames(plan, name))} ${outcome}${gap}\n`);
         },
-        passNoReturn: (name) => this.passNoReturn(name, plan),
+        passNoReturn: async (name) => flags.yes === true || this.passNoReturn(name, plan),
         through: async (members) => {
           const urls = members.flatMap(({ clientUrls }) => clientUrls?.[0] ?? []);
           return urls.length === 0 ? null : through(urls);
@@ -273,7 +277,7 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
 
   /** Asked on a terminal only: a script that says --execute has read the plan. */
   private async passNoReturn(name: string, { from }: UpgradePlan): Promise<boolean> {
-    if (this.globals.yes || !CAN_ASK) return true;
+    if (!CAN_ASK) return true;
     this.clearProgress();
 
     const message = `Upgrade ${escapeControl(name)}, the last member? After that, you need a snapshot to go back to ${from}`;
@@ -345,7 +349,7 @@ function hasMembersLeft(plan: UpgradePlan, before: UpgradeReport, events: readon
   return plan.members.some(
     (member, at) =>
       isUnfinished(member, events) ||
-      (before.members[at]?.isDone !== true && restartRecord(plan, member.id, events) === undefined),
+      (before.members[at]?.isDone !== true && restartRecord(member.id, events) === undefined),
   );
 }
 

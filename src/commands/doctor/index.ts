@@ -274,7 +274,7 @@ function chooseNext(repairs: readonly Command[], { isRunning, next }: OtherChang
   return [...new Map(all.map((each) => [formatCommand(each), each])).values()];
 }
 
-/** A scheduled `--execute --yes` must not discard the history of a cluster that still accepts writes. */
+/** A scheduled `--execute` must not discard the history of a cluster that still accepts writes. */
 function whySevere(cures: Examination['cures']): string | null {
   const kinds = new Set(cures.map(({ kind }) => kind));
   return kinds.has('compact') && !kinds.has('end-alarm') ? 'the history of keys is discarded' : null;

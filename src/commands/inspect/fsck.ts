@@ -1,7 +1,7 @@
 import { Flags } from '@oclif/core';
 import { compareOpened } from '../../cli/recover/agreement.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { givenFlags, placeArg, textFlag, retiredFlag } from '../../cli/flags/common.ts';
+import { givenFlags, placeArg, textFlag } from '../../cli/flags/common.ts';
 import {
   lockedExits,
   nothingRead,
@@ -33,7 +33,6 @@ finding names its rule, file and byte offset. Exits 3 if there is an error, or a
   static override args = { place: placeArg() };
   static override flags = {
     ...placeFlags,
-    deep: retiredFlag(),
     'fail-on': Flags.option({ options: ['warn', 'error'] as const, default: 'error' as const })({
       summary: 'Lowest severity that causes exit 3',
     }),

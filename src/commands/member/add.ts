@@ -42,6 +42,7 @@ name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
       command: command('member add', [id, joining.address], { name: flags.name, 'ca-key': flags['ca-key'] }),
       timeoutMs: this.globals.timeout ?? TIMEOUT_MS,
       awaits: id,
+      returnsAtCommit: flags['no-wait'],
     });
   }
 }

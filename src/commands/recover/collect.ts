@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags } from '../../cli/recover/case-command.ts';
 import { escapeJson, hashKey } from '../../cli/frame/escape.ts';
-import { outputFlag, placeArg, retiredFlag } from '../../cli/flags/common.ts';
+import { outputFlag, placeArg } from '../../cli/flags/common.ts';
 import { refuseExisting, writeOutput } from '../../cli/flags/output-file.ts';
 import { hostErrors, openNamed, originals, placeErrors, placeFlags } from '../../cli/flags/places.ts';
 import { hang } from '../../cli/render/screen.ts';
@@ -38,7 +38,6 @@ doubt (may or may not be committed). It is not written next to the data unless y
   static override flags = {
     output: outputFlag('<[host:]file or dir>', 'File to write, or a directory for several members; - for stdout'),
     ...caseFlags,
-    'hash-state': retiredFlag(),
     ...placeFlags,
   };
 

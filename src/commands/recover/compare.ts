@@ -1,6 +1,6 @@
 import { readOptions } from '../../cli/data/flags.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { givenFlags, placeArg, walDirFlag, retiredFlag } from '../../cli/flags/common.ts';
+import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
 import { hostErrors, placeFlags, refuseUnpermitted } from '../../cli/flags/places.ts';
 import { compareScreen } from '../../cli/render/agreement.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -23,7 +23,6 @@ one is violated.`;
   static override strict = false;
   static override args = { place: placeArg({ required: true }) };
   static override flags = {
-    'hash-state': retiredFlag(),
     'wal-dir': walDirFlag,
     ...encryptionFlags,
   };

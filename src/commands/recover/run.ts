@@ -146,7 +146,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
     const opened = (await openHosts({ ...flags, lab: undefined })) as OpenedHosts;
     try {
       const answer = await this.runOn(opened, { ...flags, execute: true }, true);
-      if (!this.globals.yes && answer.data.state !== 'preview') await offerProfile(flags, answer.data.product);
+      if (answer.data.state !== 'preview') await offerProfile(flags, answer.data.product);
       return answer;
     } catch (error) {
       if (error instanceof SilentMajorityError) {

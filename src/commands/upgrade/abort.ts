@@ -15,6 +15,7 @@ import {
   withoutFile,
   withUpgrade,
 } from '../../cli/upgrade/find-upgrade.ts';
+import { refuseOldUpgrade } from '../../cli/upgrade/answer.ts';
 import { hookFlags, repeatRestartFlags, restartFlags, upgradePlanArg, withTurnFlags } from '../../cli/upgrade/flags.ts';
 import { refuseOtherCluster, typedConnection } from '../../cli/upgrade/plan-file.ts';
 import { UpgradeCommand } from '../../cli/upgrade/upgrade-command.ts';
@@ -83,6 +84,7 @@ prints the restore.`;
     return withUpgrade(args.plan, flags, async (found, opened, records) => {
       const list = await opened.cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(found.plan, list, opened.cluster);
+      refuseOldUpgrade(found.plan, upgradeReport(found.plan, list, readEvents(found, records)));
       const seen = { opened, list, records };
       if (flags['roll-back']) return this.rollBack(found, seen, flags);
       const changed = flags.execute ? await abort(found, seen) : undefined;

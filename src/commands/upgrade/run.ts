@@ -6,7 +6,7 @@ import { countFlag, outputFlag } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { changeFlags, executeFlags } from '../../cli/frame/change-command.ts';
 import { showWarning } from '../../cli/frame/output-options.ts';
-import { alreadyAnswer } from '../../cli/upgrade/answer.ts';
+import { alreadyAnswer, refuseOldUpgrade } from '../../cli/upgrade/answer.ts';
 import {
   type FoundUpgrade,
   fromRecord,
@@ -66,6 +66,7 @@ const FLAGS = {
   'skip-rehearsal': skipRehearsalFlag,
   step: Flags.boolean({ summary: 'Upgrade one member, then stop' }),
   members: countFlag(1, 'Stop when this many members in total are upgraded'),
+  yes: Flags.boolean({ summary: 'On a terminal, do not ask before the restart that closes the way back' }),
   ...restartFlags,
   ...changeFlags,
   ...liveFlags,
@@ -184,7 +185,9 @@ fewer than three voters, every restart is an outage, so you must confirm with th
     const given = await this.readSnapshot(planned.plan, events, seen, flags);
     const plan = { ...planned.plan, snapshot: given ?? (planned.plan.snapshot && snapshotOf(planned.plan, events)) };
     const found = { ...planned, plan };
-    const { state } = upgradeReport(plan, list, events);
+    const standing = upgradeReport(plan, list, events);
+    refuseOldUpgrade(plan, standing);
+    const { state } = standing;
     if (state === 'aborted')
       throw new RefusedError(
         'aborted',

@@ -15,12 +15,8 @@ export function fileNameFor(identifier: string): string {
 
 /** A member id in hex, for the name of a journal. A digest is added to an id of 32 bytes or more. */
 export function hexNameFor(id: string): string {
-  return Buffer.byteLength(id) < HEX_NAME_BYTES ? cutHexNameFor(id) : `${cutHexNameFor(id)}-${shortDigest(id)}`;
-}
-
-/** The name that earlier versions used. It is the same for ids with the same first 32 bytes. */
-export function cutHexNameFor(id: string): string {
-  return Buffer.from(id).subarray(0, HEX_NAME_BYTES).toString('hex');
+  const hex = Buffer.from(id).subarray(0, HEX_NAME_BYTES).toString('hex');
+  return Buffer.byteLength(id) < HEX_NAME_BYTES ? hex : `${hex}-${shortDigest(id)}`;
 }
 
 function shortDigest(text: string): string {

@@ -151,12 +151,6 @@ export interface LogNote {
   readonly sentence: string;
 }
 
-/** A text to which 0.3.0 gave a general cause, whatever else its record says. */
-export interface ReleasedMessage {
-  readonly text: string;
-  readonly cause: Cause;
-}
-
 /** What is known about the log of one product, and about those of its clients. All texts are like that of a message. */
 export interface LogRules {
   readonly messages: readonly KnownMessage[];
@@ -171,8 +165,6 @@ export interface LogRules {
   readonly fork?: { readonly name: string; readonly signature: RegExp };
   /** Records that look like a known message and are none, such as those about the programs that it runs. */
   readonly ignores: readonly string[];
-  /** The general messages of 0.3.0, and the records in which it did not look for them. */
-  readonly released?: { readonly messages: readonly ReleasedMessage[]; readonly ignores?: RegExp };
   /** Records about a client's connection. A fault in one of them is that client's. */
   readonly ofClients: readonly string[];
   /** The first group that matches is the id or the address of the other member that a record is about. */

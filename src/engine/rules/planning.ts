@@ -11,6 +11,10 @@ export const READING = {
       cause: 'The plan has a newer format than this version can read.',
       remedy: 'Use the version that the plan names, or make a new plan.',
     },
+    'old-release': {
+      cause: 'Release 0.4.0 or an earlier one has made the plan, or has begun the change, and it is not finished.',
+      remedy: 'Finish it with release 0.5.0. A plan that has changed nothing yet can be made again instead.',
+    },
     'plan-partial': {
       cause: '`recover run` made the plan from parts of the data, so no other command can apply it.',
       remedy: 'Continue with `recover run`, or make a new plan from all of the data with `recover plan`.',

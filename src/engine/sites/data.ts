@@ -75,9 +75,7 @@ export async function finishChange(listing: Listing, changeId: string): Promise<
 /** Returns the interrupted change of a host, if all that it does is to set the data aside. */
 export function findInterruptedSetAside(listing: Listing): HostJournal | undefined {
   const open = unfinishedJournal(listing);
-  if (open?.state !== 'begun' || !open.name.startsWith('change-')) return undefined;
-  // The journals of 0.3.0 show it only by their names.
-  return (open.leavesNoFiles ?? /^change-member-\d+$|-attempt-\d+$/.test(open.name)) ? open : undefined;
+  return open?.state === 'begun' && open.name.startsWith('change-') && open.leavesNoFiles === true ? open : undefined;
 }
 
 /**

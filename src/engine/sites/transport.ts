@@ -51,8 +51,8 @@ export interface RecordPlace {
   readonly isPrivate?: true;
   /** Returns the files by their names. */
   read(): Promise<ReadonlyMap<string, string>>;
-  /** Replaces one file. @param obsolete Files of earlier versions, which only a shared place has, to remove with it. */
-  write(name: string, text: string, obsolete?: readonly string[]): Promise<void>;
+  /** Replaces one file. */
+  write(name: string, text: string): Promise<void>;
   /** Who holds the lock there, without taking it. */
   readHolder?(): Promise<Holder | null>;
 }

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { cutHexNameFor, fileNameFor, hexNameFor } from '../../../src/engine/model/file-names.ts';
+import { fileNameFor, hexNameFor } from '../../../src/engine/model/file-names.ts';
 
 describe('identifiers as file names', () => {
   it('are distinct and short enough, whatever had to be replaced or cut', () => {
@@ -11,6 +11,6 @@ describe('identifiers as file names', () => {
   });
 
   it('stay as they were for ordinary ids', () => {
-    assert.deepEqual([fileNameFor('etcd-1'), hexNameFor('etcd-1')], ['etcd-1', cutHexNameFor('etcd-1')]);
+    assert.deepEqual([fileNameFor('etcd-1'), hexNameFor('etcd-1')], ['etcd-1', '657463642d31']);
   });
 });

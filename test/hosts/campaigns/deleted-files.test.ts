@@ -91,7 +91,7 @@ for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
       const checked = await onHosts(bed(), 'doctor host --no-write');
       assert.equal(checked.code, 3, checked.said);
       assert.deepEqual(checked.next, [`raft-inspector snapshot save -o rescued.snap --host ${bed().name(1)}`]);
-      assertRefused(await recoverRun(bed(), ['--execute', '--yes']));
+      assertRefused(await recoverRun(bed(), ['--execute']));
       assert.match(await followAdvice(bed(), 1), /--snapshot rescued.snap --replace/);
     });
   });

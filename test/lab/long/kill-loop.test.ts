@@ -33,7 +33,7 @@ describe(`lab: kill -9 at random moments under load, ${KILLS} times, RAFT_INSPEC
   after(() => lab?.end());
 
   async function fsckClean(id: string): Promise<void> {
-    const ran = await cli<unknown>('inspect', 'fsck', labPaths.data(lab.dir, id), '--deep', '--json');
+    const ran = await cli<unknown>('inspect', 'fsck', labPaths.data(lab.dir, id), '--json');
     const errors = ran.envelope.findings
       .filter((finding) => finding.severity === 'error')
       .map((finding) => `${finding.rule}: ${finding.message}`);

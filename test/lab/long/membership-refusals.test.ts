@@ -37,7 +37,7 @@ describe('membership changes that are refused', function () {
       [0, 'preview', 0],
     );
     assert.match(preview.envelope.next[0] ?? '', new RegExp(`--execute --confirm ${clusterId.slice(0, 8)}$`));
-    const unconfirmed = await cli('member', 'remove', 'n3', ...at, '--execute', '--yes', '--json');
+    const unconfirmed = await cli('member', 'remove', 'n3', ...at, '--execute', '--json');
     assert.deepEqual(
       [unconfirmed.code, unconfirmed.envelope.error?.hint.endsWith(`--confirm ${clusterId.slice(0, 8)}`)],
       [2, true],

@@ -11,11 +11,12 @@ import { commandText, type ConnectionFlags } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import { LiftableError } from '../../model/liftable-error.ts';
+import { FINISHING_RELEASE } from '../../model/old-release.ts';
 import { describeHolder, hasEnded, type Holder, isCaller } from '../../sites/lock-holder.ts';
 import { retry, waitUntil } from '../../system/wait.ts';
 import { mayStillRun } from './hooks.ts';
 
-/** Earlier versions use this key for upgrades and drills, and refuse to begin while it has a value of another run. */
+/** Every release uses this name, so that their changes meet. */
 const KEY_NAME = 'raft-inspector/upgrade';
 const KEY = Buffer.from(KEY_NAME);
 const BEAT_MS = 2000;
@@ -43,7 +44,7 @@ const CLAIM = z.object({
 
 export type Claimant = Omit<z.infer<typeof CLAIM>, 'hook' | 'beat'>;
 
-/** The value of the key. An earlier version has written it if there is no `claim`, and shows no sign of life. */
+/** The value of the key. There is no `claim` in that of release 0.4.0 or earlier, which shows no sign of life. */
 export interface FoundClaim {
   readonly value: Buffer;
   readonly claim: z.infer<typeof CLAIM> | null;
@@ -122,7 +123,9 @@ function awaitChange(kv: LockStore, { value }: FoundClaim, timeoutMs: number, le
 
 /** Says who holds the key, for a sentence. */
 export function describeClaim({ value, claim }: FoundClaim): string {
-  return claim === null ? `plan ${printable(value.toString().slice(0, 500))}` : describeHolder(claim);
+  return claim === null
+    ? `plan ${printable(value.toString().slice(0, 500))}, which ${FINISHING_RELEASE} can finish`
+    : describeHolder(claim);
 }
 
 /** The refusal for a holder that is seen to run. */
@@ -143,8 +146,8 @@ function leftoverError(
   me: Pick<Claimant, 'kind' | 'run'>,
   connection: ConnectionFlags = {},
 ): RefusedError | null {
-  const { claim, value } = found;
-  const run = claim === null ? value.toString() : claim.run;
+  const { claim } = found;
+  const run = claim?.run ?? null;
   if (!restartsMembers(me.kind) || (run !== null && run === me.run)) return null;
   if (claim !== null && !mayStillRun(claim.hook)) return null;
   const release = kv.describeDeletion?.(KEY_NAME) ?? commandText('kv delete', [KEY_NAME], connection);
@@ -183,12 +186,11 @@ export async function checkLeftClaim(
 
 /** Deletes what a run has left behind. A failure is ignored, because the next change takes the claim over. */
 export async function removeLeftKeys(cluster: LiveCluster, planId: string, run = planId): Promise<void> {
-  const found = await readClaim(cluster);
-  if (found === null) return;
-  const { claim, value } = found;
-  const isOwn = (claim === null ? value.toString() : claim.run) === run;
+  const claim = (await readClaim(cluster))?.claim;
+  if (claim == null) return;
+  const isOwn = claim.run === run;
   // The claim of a running command ends with that command. That of a killed drill comes back with the members' data.
-  const isLeft = claim === null ? isOwn : hasEnded(claim) && (isOwn || !mayStillRun(claim.hook));
+  const isLeft = hasEnded(claim) && (isOwn || !mayStillRun(claim.hook));
   const keys = [...(isOwn ? [trialKey(planId)] : []), ...(isLeft ? [KEY] : [])];
   for (const key of keys) await unlessFailed(storeOf(cluster).delete(key, { timeoutMs: CALL_MS }));
 }
@@ -269,7 +271,7 @@ export class Claim {
     const refusal = leftoverError(kv, first, this.me, this.options.connection);
     if (refusal !== null) throw refusal;
     if (mayStillRun(claim?.hook)) this.hook = claim.hook;
-    if (claim !== null || first.value.toString() === this.me.run) return first;
+    if (claim !== null) return first;
     this.foreign = first;
     return 'leave';
   }

@@ -8,6 +8,7 @@ import { printable } from '../../model/control-characters.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import { showList } from '../../model/measure-words.ts';
 import type { RecordPlace } from '../../sites/transport.ts';
+import { convertOldRecord } from './old-record.ts';
 
 /** What the places of one cluster hold. */
 export interface Records {
@@ -17,11 +18,9 @@ export interface Records {
   readonly doubts: Readonly<Partial<Record<ChangeKind, string | undefined>>>;
   /** The present names of the hosts that the record of a recovery knows by other ones. */
   readonly renamed: ReadonlyMap<string, string>;
-  /** The files in which earlier versions have recorded a recovery. */
-  readonly oldFiles: ReadonlyMap<string, string>;
 }
 
-export const NO_RECORDS: Records = { places: [], found: {}, doubts: {}, renamed: new Map(), oldFiles: new Map() };
+export const NO_RECORDS: Records = { places: [], found: {}, doubts: {}, renamed: new Map() };
 
 const fileOf = (kind: ChangeKind): string => `${kind}.json`;
 
@@ -34,7 +33,9 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
   for (const kind of CHANGE_KINDS) {
     const copies = read.flatMap(({ place, files }) => {
       const text = files.get(fileOf(kind));
-      return text === undefined ? [] : [{ place, copy: parseRecord(kind, text) }];
+      const mayBeOld = kind === 'recovery' && place.isShared === true;
+      const copy = text === undefined ? (mayBeOld ? convertOldRecord(files) : undefined) : parseRecord(kind, text);
+      return copy === undefined ? [] : [{ place, copy }];
     });
     const { record, rival } = chooseRecord(copies.flatMap(({ copy }) => copy ?? []));
     if (record !== null) found[kind] = record;
@@ -52,11 +53,7 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
   const [first] = answers;
   if (read.length === 0 && first?.files instanceof InspectorError && first.place.isPrivate !== true)
     doubts.recovery = `its record cannot be read (${first.place.name}: ${first.files.message})`;
-  const known = CHANGE_KINDS.map(fileOf);
-  const oldFiles = read.flatMap(({ place, files }) =>
-    place.isShared === true ? [...files].filter(([name]) => !known.includes(name)) : [],
-  );
-  return { places, found, doubts, renamed, oldFiles: new Map(oldFiles) };
+  return { places, found, doubts, renamed };
 }
 
 /** The first field is the digest of the text that follows it. */
@@ -103,12 +100,11 @@ export class RecordWriter {
 
   private async writeNow(): Promise<void> {
     const record = this.current();
-    const { places, oldFiles } = this.records;
-    const obsolete = record.kind === 'recovery' ? [...oldFiles.keys()] : [];
+    const { places } = this.records;
     const usable = places.filter((place) => !this.failed.has(place));
     const ends = await Promise.all(
       usable.map((place) =>
-        resultOrError(place.write(fileOf(record.kind), formatRecord({ ...record, host: place.host }), obsolete)),
+        resultOrError(place.write(fileOf(record.kind), formatRecord({ ...record, host: place.host }))),
       ),
     );
     for (const [at, place] of usable.entries()) if (ends[at] instanceof InspectorError) this.failed.add(place);

@@ -1,6 +1,7 @@
 import { DriftError, RefusedError } from '../../errors.ts';
 import type { ApplyReport } from '../../model/apply-report.ts';
 import { withFlags } from '../../model/command.ts';
+import { isOldRelease, oldReleaseError } from '../../model/old-release.ts';
 import type { RecoveryPlan } from '../../model/plan.ts';
 import type { BeforeSwap, DataSite, DataToApply, SwapBegun } from './data-site.ts';
 import { applyInto } from './into.ts';
@@ -68,6 +69,9 @@ async function install({ data, checks, preview }: CheckedApply, onStep: OnStep |
 /** Runs all checks, for both the preview and the run. */
 async function checkApply(plan: RecoveryPlan, options: ApplyOptions, data: DataToApply): Promise<CheckedApply> {
   const { job, stage, dataDir } = data;
+  const wasApplied = stage.name === 'swap-begun' && ['applied', 'undoing'].includes(data.state);
+  if (isOldRelease(plan.tool) && !wasApplied)
+    throw oldReleaseError(`plan ${job.shortId}`, data.state === 'applying' ? undefined : 'Or make a new plan');
   const checks = new Checks(job.world);
   if (stage.name === 'swap-begun') await checks.add(stage.check, () => checkSwapProgress(checks, data, stage));
   else {

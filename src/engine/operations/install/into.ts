@@ -130,10 +130,8 @@ async function isResult(job: RecoveryJob, target: string, home: string, staging:
     if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
     return buildResult(job, staging, 'copies');
   });
-  // Earlier versions did not detach their results.
-  if (differences(result, there).length === 0) return true;
-  if ((await detach(job, staging)).length === 0) return false;
-  return differences(await fingerprintTree(staging, { ops }), there).length === 0;
+  const isChanged = (await detach(job, staging)).length > 0;
+  return differences(isChanged ? await fingerprintTree(staging, { ops }) : result, there).length === 0;
 }
 
 /** Packs a directory into a new archive, keeping holes and owners. The file appears completely or not at all. */

@@ -16,7 +16,7 @@ const files = z.array(z.object({ path: text, bytes: z.number(), sha256: text }))
 const applyStep = z.enum(['backup', 'build', 'check', 'swap']);
 const undoStep = z.enum(['check', 'restore']);
 
-/** What an undo swaps back: the changed files, or a directory. */
+/** What an undo swaps back. Only release 0.1.0 swapped a `directory`. */
 const undoManner = z.object({
   kind: z.enum(['files', 'directory']),
   /** The directory, relative to the data directory. It is empty for the data directory itself. */

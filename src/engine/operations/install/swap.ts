@@ -1,14 +1,14 @@
 import path from 'node:path';
 import { PartialError } from '../../errors.ts';
 import { withFlags } from '../../model/command.ts';
-import type { FileChange } from '../../model/plan.ts';
+import type { FileChange, RecoveryPlan } from '../../model/plan.ts';
 import { keepOwner } from '../../system/copy.ts';
 import { makeDirectories, renameDurably, syncPath } from '../../system/durable.ts';
 import type { FileOps } from '../../system/file-ops.ts';
 import { START_BLOCKER_SHA256 } from '../../system/start-blocker.ts';
 import { differences, hashFile, type TreeFile } from '../../system/tree.ts';
 import { emptiedBy, filesNow, hasExactFiles } from './build.ts';
-import type { UndoManner } from './journal.ts';
+import type { PlanProgress } from './journal.ts';
 import { checkNotInUse } from './place-checks.ts';
 import { blockStart, findStaged, isBlocked, moveToTargetFilesystem, type Site } from './staged.ts';
 import { listFirstFew, movedOnError } from './work-area.ts';
@@ -137,56 +137,19 @@ async function hashIfPresent(file: string, ops: FileOps): Promise<string | null>
   return facts.kind === 'file' ? (await hashFile(file, ops)).sha256 : 'not a file';
 }
 
-/** Without `setAside`, the current directory is moved to `away`. */
-type DirectorySwap = Pick<UndoManner, 'path'> & Partial<UndoManner>;
-
 /**
- * Infers how far a directory swap has got from which directories exist. In the `gap` there is no data directory.
- * `foreign` means that another one was created in the gap, for example by a server that its supervisor restarted.
+ * Release 0.1.0 exchanged a whole directory with two renames. Only the middle of that differs from a swap of files, so
+ * its finished applies are undone like any other.
  */
-function directoryState(
-  { dataDir, staging, away, ops }: LocatedPlan,
-  { path: part, setAside }: DirectorySwap,
-): 'before' | 'gap' | 'after' | 'foreign' {
-  if (ops.facts(path.join(staging, part)) === null) return 'after';
-  if (ops.facts(setAside ?? away) === null) return 'before';
-  return ops.facts(path.join(dataDir, part)) === null ? 'gap' : 'foreign';
-}
-
-/**
- * Finishes a swap that an earlier version began, which replaces a whole directory with two renames. A crash between
- * them leaves no data directory, so this has to be finished before anything else.
- * @throws {RefusedError} `process-running`, before the first rename.
- * @throws {DriftError} `data-moved-on` if another directory has appeared in its place.
- */
-export function swapDirectory(job: RecoveryJob, swap: DirectorySwap): void {
-  const { ops } = job;
-  const [live, staged] = [path.join(job.dataDir, swap.path), path.join(job.staging, swap.path)];
-  const away = swap.setAside ?? job.away;
-  const state = directoryState(job, swap);
-  if (state === 'foreign')
-    throw movedOnError(
-      job,
-      `a new ${live} has appeared in the middle of the swap`,
-      'A server was started meanwhile, with no data. Stop it, check what it wrote, and move that away: ' +
-        `mv ${live} ${live}.empty; then run this again`,
-    );
-  if (state === 'before') {
-    checkNotInUse(job.dataDir, job.world);
-    renameDurably(ops, live, away);
-  }
-  // An interrupted run may have made the last rename without syncing it.
-  else
-    for (const directory of [path.dirname(live), path.dirname(state === 'gap' ? away : staged)])
-      if (ops.facts(directory) !== null) syncPath(ops, directory);
-  if (state !== 'after') renameDurably(ops, staged, live);
+export function isInDirectorySwap(plan: RecoveryPlan, { state, swapStarted, byFile, undo }: PlanProgress): boolean {
+  if (state === 'undoing') return undo?.manner.kind === 'directory';
+  return state === 'applying' && swapStarted && !byFile && plan.swap.kind === 'directory';
 }
 
 /** How far the swap of an apply has got: `before` while all built files are still staged, `partly` while some are. */
-export function swapState(job: LocatedPlan): ReturnType<typeof directoryState> | 'partly' {
-  const { plan, swap, dataDir, ops } = job;
+export function swapState(job: LocatedPlan): 'before' | 'partly' | 'after' {
+  const { plan, dataDir, ops } = job;
   const { changes } = plan;
-  if (swap.kind === 'directory') return directoryState(job, swap);
   if (isBlocked(job, job.blocked)) return 'partly';
   const waits = changes.filter(
     ({ path: file, kind }) =>
@@ -200,11 +163,10 @@ export function swapState(job: LocatedPlan): ReturnType<typeof directoryState> |
  * @throws {PartialError} If the built files are gone and were not swapped in, for example to free space.
  */
 export async function isSwapped(job: RecoveryJob, after: readonly TreeFile[]): Promise<boolean> {
-  const { swap, shortId, dataDir, staging, away, ops } = job;
+  const { shortId, dataDir, staging, ops } = job;
   if (swapState(job) !== 'after') return false;
-  // Until the run has finished, a swap leaves either the old directory or the staging directory.
-  const traces = swap.kind === 'directory' ? [away, path.join(dataDir, swap.path)] : [staging];
-  if (traces.every((trace) => ops.facts(trace) !== null) || (await hasExactFiles(dataDir, after, ops))) return true;
+  // Until the run has finished, a swap leaves the staging directory.
+  if (ops.facts(staging) !== null || (await hasExactFiles(dataDir, after, ops))) return true;
   throw new PartialError(
     `what plan ${shortId} had built in ${staging} is gone before it was swapped in`,
     'Undo the plan, then apply it again',
@@ -218,9 +180,7 @@ export async function isSwapped(job: RecoveryJob, after: readonly TreeFile[]): P
  * @throws {DriftError} `data-moved-on`.
  */
 export async function refuseMovedOn(job: RecoveryJob): Promise<void> {
-  const { plan, swap, shortId, dataDir } = job;
-  // Once the old directory is moved away, a server cannot have written to it.
-  if (swap.kind === 'directory' && directoryState(job, swap) !== 'before') return;
+  const { plan, shortId, dataDir } = job;
   const isUntouched = plan.swap.kind === 'directory' && swapState(job) === 'before';
   const changing = new Set(isUntouched ? [] : plan.changes.map((change) => change.path));
   const unexpected = differences(plan.files, await filesNow(job))

@@ -127,8 +127,6 @@ export interface WorkArea {
   readonly journal: string;
   /** Holds the result while it is being built. */
   readonly staging: string;
-  /** Holds a directory that was swapped out, until it is removed. */
-  readonly away: string;
   /** The command that undoes the plan. By default it names the directory, and undoes what was last done to it. */
   readonly undo: ToolCommand<'recover undo'>;
 }
@@ -155,7 +153,6 @@ export function findWorkArea(dataDir: string, known: Known = {}, machine: Machin
     work,
     journal: path.join(work, JOURNAL),
     staging: path.join(work, STAGING),
-    away: path.join(work, 'old'),
     undo,
   };
 }
@@ -221,7 +218,7 @@ export function findPlanWorkArea(
 export function refuseInside(place: string, at: WorkArea, flag: '--backup-dir' | '--into'): void {
   const real = realPlace(place);
   const data = flag === '--backup-dir' && isInside(real, realPlace(at.work)) ? [] : [at.dataDir];
-  const own = directoryHolding(place, [...data, at.staging, at.away]);
+  const own = directoryHolding(place, [...data, at.staging]);
   if (own === undefined) return;
   const [what, orNone] =
     flag === '--into'

@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { RecoveryTarget } from '../../disk/recovery-target.ts';
 import type { StoreName } from '../../model/member-report.ts';
 import type { AskOthers } from '../../model/other-voters.ts';
-import { type RecoveryPlan, shortPlanId, type Swap } from '../../model/plan.ts';
+import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import type { MemberReading } from '../../model/reading.ts';
 import { findDirectoryUsers } from '../../sites/paths/directory-use.ts';
 import { openPlaces } from '../../sites/paths/open.ts';
@@ -14,7 +14,6 @@ import { unlessFailed } from '../../live/failures.ts';
 import { CASE_JOURNAL } from './case/case-files.ts';
 import { memberOps } from './plan/data-directory.ts';
 import { targetNamed } from './plan/targets.ts';
-import { Journal } from './journal.ts';
 import {
   type Machine,
   THIS_MACHINE,
@@ -82,8 +81,6 @@ function thisUser(): { uid: number; groups: readonly number[] } | null {
 /** A plan, the place of its data on this machine, and the way in which its result is swapped in there. */
 export interface LocatedPlan extends WorkArea {
   readonly plan: RecoveryPlan;
-  /** File by file, unless an earlier version has begun to swap a directory. */
-  readonly swap: Swap;
   /** The file that the start blocker replaces during a swap of files that only work together; otherwise null. */
   readonly blocked: string | null;
   /** File operations that see only the member's files in the data directory. */
@@ -106,14 +103,9 @@ export function locatePlan(
   machine: Machine,
 ): LocatedPlan {
   const at = findPlanWorkArea(plan, options, machine);
-  const begun = Journal.read(at.journal, machine.ops).stateOf(plan.planId);
-  // Earlier versions swapped a directory by two renames. Such a swap is finished the way it was begun.
-  const isOldStyleSwap = begun.state === 'applying' && begun.swapStarted && !begun.byFile;
-  const swap: Swap = isOldStyleSwap ? plan.swap : { kind: 'files' };
   return {
     ...at,
     plan,
-    swap,
     blocked: plan.swap.kind === 'directory' ? at.mainFile : null,
     ops: memberOps(plan, at.dataDir, machine.ops),
   };

@@ -5,7 +5,7 @@ import type { CallOptions, KvAccess, LiveCluster, StateHash } from '../../live/c
 import { unlessFailed } from '../../live/failures.ts';
 import { type MemberList, toleranceOf, nameOf } from '../../live/member-list.ts';
 import type { CheckLine } from '../../model/check-line.ts';
-import { bumpedRevision, type RecoveryPlan, shortPlanId, type Join } from '../../model/plan.ts';
+import { bumpedRevision, type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import type { VerifyReport, RehearsalReport } from '../../model/verify-report.ts';
 import { productNamed } from '../../products/index.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../system/wait.ts';
@@ -488,9 +488,7 @@ export async function guarded(name: string, check: () => Promise<CheckLine>): Pr
  */
 export function nextJoin(plan: RecoveryPlan, list: MemberList): { member: string; address: string } | null {
   if (list.members.some((member) => member.role === 'learner')) return null;
-  for (const join of plan.joins) {
-    const { member } = join;
-    const address = join.address ?? oldAddress(plan, join);
+  for (const { member, address } of plan.joins) {
     if (address === undefined) continue;
     const isThere = list.members.some(
       (liveMember) => liveMember.id === member || liveMember.name === member || liveMember.addresses.includes(address),
@@ -498,14 +496,4 @@ export function nextJoin(plan: RecoveryPlan, list: MemberList): { member: string
     if (!isThere) return { member, address };
   }
   return null;
-}
-
-/**
- * Plans of earlier versions have no address for a join, so the old member's address is used. With the embedded engine,
- * the new id is the old one with another generation suffix.
- */
-function oldAddress({ cluster }: RecoveryPlan, { member }: Join): string | undefined {
-  const base = (id: string): string => id.replace(/-g\d+(-\d+)?$/, '');
-  return cluster.members.find((old) => [old.name, old.id].includes(member) || base(old.id) === base(member))
-    ?.addresses[0];
 }

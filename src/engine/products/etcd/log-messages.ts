@@ -440,12 +440,6 @@ export const logRules: LogRules = {
 
     'rejected connection on client endpoint…"error":"EOF"',
   ],
-  released: {
-    messages: [
-      { text: 'failed to reach the peer', cause: causes.STOPPED },
-      { text: '"level":"fatal"', cause: causes.START_FAILED },
-    ],
-  },
   ofClients: [
     'rejected connection on client endpoint',
     'http: TLS handshake error',

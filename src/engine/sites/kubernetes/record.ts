@@ -26,26 +26,24 @@ export function recordOf(workload: Workload): RecordPlace {
         );
       return new Map(entries.map(([key, packed]) => [key.slice(0, -PACKED.length), unpack(packed)]));
     },
-    async write(name, text, obsolete = []) {
+    async write(name, text) {
       const binaryData = { [`${name}${PACKED}`]: (await promisify(zlib.gzip)(text)).toString('base64') };
-      const removed = Object.fromEntries(obsolete.map((each) => [`${each}${PACKED}`, null]));
-      await writeOwnConfigMap(workload, 'binaryData', binaryData, removed);
+      await writeOwnConfigMap(workload, 'binaryData', binaryData);
     },
     readHolder: () => readLeaseHolder(workload),
   };
 }
 
-/** Sets and removes keys of the tool's ConfigMap, and leaves its other keys as they are. */
+/** Sets keys of the tool's ConfigMap, and leaves its other keys as they are. */
 export async function writeOwnConfigMap(
   workload: Workload,
   field: 'data' | 'binaryData',
   values: Labels,
-  removed: Readonly<Record<string, null>> = {},
 ): Promise<void> {
   const { api, ownName } = workload;
   await workload.confirmLease();
   try {
-    await api.patch('configmaps', ownName, { [field]: { ...removed, ...values } });
+    await api.patch('configmaps', ownName, { [field]: values });
   } catch (error) {
     if (!hasStatus(error, 404)) throw error;
     const labels = { 'app.kubernetes.io/managed-by': 'raft-inspector' };

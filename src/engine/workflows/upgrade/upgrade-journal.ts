@@ -1,12 +1,11 @@
 import path from 'node:path';
 import { z } from 'zod';
 import { type LiveMember, type MemberList, memberOf } from '../../live/member-list.ts';
-import { cutHexNameFor, hexNameFor } from '../../model/file-names.ts';
+import { hexNameFor } from '../../model/file-names.ts';
 import { readCommandState } from '../../operations/steps/command-once.ts';
 import { readPlanEvents, type PlanEvent, PlanJournal } from '../../operations/steps/plan-journal.ts';
 import { restartOrder, UPGRADE_SNAPSHOT, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
 import { isTargetVersion } from './version-rules.ts';
-import { pathExists } from '../../system/permission.ts';
 
 export const UPGRADE_EVENT = z.object({
   planId: z.string(),
@@ -41,18 +40,9 @@ export const UPGRADE_EVENT = z.object({
 export type UpgradeEvent = z.output<typeof UPGRADE_EVENT> & { readonly detail?: string };
 export type NewEvent = Omit<UpgradeEvent, keyof PlanEvent>;
 
-/**
- * Finds the event that records a member's restart. Earlier versions skipped the restart command of a member whose id
- * began like that of a previous one, and still recorded it as done. Such an event does not count.
- */
-export function restartRecord(
-  { hookRestart }: Pick<UpgradePlan, 'hookRestart'>,
-  id: string,
-  events: readonly UpgradeEvent[],
-): UpgradeEvent | undefined {
-  const last = events.findLast(({ event, member }) => event === 'upgraded' && member === id);
-  const wasSkipped = hookRestart !== null && last?.isObserved === undefined && firstWithCutName(id, events) !== id;
-  return wasSkipped ? undefined : last;
+/** Finds the event that records a member's restart. */
+export function restartRecord(id: string, events: readonly UpgradeEvent[]): UpgradeEvent | undefined {
+  return events.findLast(({ event, member }) => event === 'upgraded' && member === id);
 }
 
 /** A member's version shows whether it is done. For a plain restart, a rollback, or a member that is down, the journal does. */
@@ -66,7 +56,7 @@ export function isUpgraded(
   const mayHaveStrayed = plan.rollBack !== undefined && plan.from !== plan.to;
   if (plan.only?.includes(member.id) === false)
     return !mayHaveStrayed || member.version === null || isTargetVersion(member.version, plan);
-  const isRecorded = restartRecord(plan, member.id, events) !== undefined;
+  const isRecorded = restartRecord(member.id, events) !== undefined;
   if (plan.from === plan.to || member.version === null) return isRecorded;
   return isTargetVersion(member.version, plan) && (isRecorded || plan.rollBack === undefined);
 }
@@ -150,12 +140,6 @@ export function findUnfinishedMember(
   return members.find((member) => member.id === last?.member && isUnfinished(member, events));
 }
 
-/** The member that the file with the shortened name belongs to. */
-function firstWithCutName(id: string, events: readonly UpgradeEvent[]): string {
-  const name = cutHexNameFor(id);
-  return events.find(({ event, member = '' }) => event === 'restart' && cutHexNameFor(member) === name)?.member ?? id;
-}
-
 /** The progress of an upgrade. */
 export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
   static read(planFile: string, planId: string): UpgradeEvent[] {
@@ -183,15 +167,6 @@ export class UpgradeJournal extends PlanJournal<UpgradeEvent> {
 
   /** The file in which a command for a member records its state. */
   hookFile(verb: string, member: string): string {
-    if (verb === 'restart') return this.restartFile(member);
     return path.join(this.directory, `${verb}-${this.planId.slice(0, 8)}-${hexNameFor(member)}`);
-  }
-
-  /** Earlier releases shortened the name. */
-  private restartFile(member: string): string {
-    const file = (name: string): string => path.join(this.directory, `restart-${this.planId.slice(0, 8)}-${name}`);
-    const earlier = file(cutHexNameFor(member));
-    const isOwn = firstWithCutName(member, this.events) === member && pathExists(earlier);
-    return isOwn ? earlier : file(hexNameFor(member));
   }
 }

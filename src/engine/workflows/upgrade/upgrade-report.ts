@@ -72,7 +72,7 @@ export function upgradeReport(
     isUnfinished({ id }, events) && attemptOf(id, events).some(({ event }) => event === 'restart');
   const members = plan.members.map((planned): UpgradedMember => {
     const member = list.members.find(({ id }) => id === planned.id);
-    const ended = restartRecord(plan, planned.id, events);
+    const ended = restartRecord(planned.id, events);
     const fault = findFault(planned.id, events)?.cause;
     return {
       name: member === undefined ? planned.name : nameOf(list, member.id),
@@ -82,7 +82,7 @@ export function upgradeReport(
       gapMs: ended?.gapMs ?? null,
       isDone: hasVersion(planned.id) && !isInTurn(planned.id),
       ...(fault !== undefined && { fault }),
-      ...(ended?.isObserved === false && { isUnverified: true }),
+      ...(ended !== undefined && ended.isObserved !== true && { isUnverified: true }),
       isNext: planned.id === next?.id,
       isMember: member !== undefined,
     };

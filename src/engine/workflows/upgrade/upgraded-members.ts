@@ -45,7 +45,7 @@ export class UpgradedMembers {
     const { plan, run } = this.upgrade;
     const { events } = run.journal;
     const resumeOne = async (member: LiveMember): Promise<number> => {
-      const done = restartRecord(plan, member.id, events);
+      const done = restartRecord(member.id, events);
       if (this.watched.has(member.id)) return 0;
       // Somebody else has upgraded it, or a run whose record is out of reach.
       if (done === undefined) return plan.only === undefined ? this.watch(member, list).then(() => 0) : 0;

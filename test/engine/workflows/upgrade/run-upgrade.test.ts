@@ -234,37 +234,9 @@ describe('a rolling upgrade', () => {
       plan = planned({ from: OLD, to: OLD, hookRestart: `echo "$RAFT_INSPECTOR_MEMBER" >>${root}/restarts` });
     });
 
-    /** What the earlier releases left behind: events without `isObserved`, and one file for all of these ids. */
-    function leaveJournal(events: readonly (readonly ['restart' | 'upgraded', number])[]): void {
-      const old = UpgradeJournal.open(path.join(root, 'plan.yaml'), plan.planId);
-      for (const [event, at] of events) old.add({ event, member: ids[at] ?? '' });
-      const name = Buffer.from(ids[0] ?? '')
-        .toString('hex')
-        .slice(0, 64);
-      fs.writeFileSync(path.join(old.directory, `restart-${plan.planId.slice(0, 8)}-${name}`), '1 1\n0\n');
-      old.close();
-    }
-
     it('runs the command for each of them', async () => {
       await run(plan);
       assert.deepEqual([restarted(), stateOf(plan)], [ids, 'done']);
-    });
-
-    it('resumes the journal of an earlier release without running a command twice', async () => {
-      leaveJournal([['restart', 0]]);
-      await run(plan);
-      assert.deepEqual(restarted(), ids.slice(1));
-    });
-
-    it('restarts a member that an earlier release skipped and recorded as done', async () => {
-      leaveJournal([
-        ['restart', 0],
-        ['upgraded', 0],
-        ['restart', 1],
-        ['upgraded', 1],
-      ]);
-      await run(plan);
-      assert.deepEqual(restarted(), ids.slice(1));
     });
   });
 
@@ -338,21 +310,19 @@ describe('a rolling upgrade', () => {
 
   it('leaves the cluster to another plan that began before', async () => {
     cluster.keys = new Map([[String(Buffer.from('raft-inspector/upgrade')), Buffer.from('of somebody else')]]);
-    await assert.rejects(run(planned()), /upgrade-running: .* plan of somebody else/);
+    await assert.rejects(run(planned()), /upgrade-running: .* plan of somebody else, which raft-inspector 0\.5\.0 can/);
     assert.deepEqual(cluster.restarts, []);
   });
 
-  it('leaves the cluster to a run with a copy of its plan, and goes on from its own place', async () => {
+  it('leaves the cluster to a run with a copy of its plan, whose command may still be running', async () => {
     const plan = planned();
-    const key = String(Buffer.from('raft-inspector/upgrade'));
-    cluster.keys = new Map([[key, Buffer.from(`${plan.planId} on ops2:/root/up.yaml.run`)]]);
+    const [origin, until] = ['0@ops2', new Date(Date.now() + 3_600_000).toISOString()];
+    const hook = { memberId: 'n2', name: 'n2', origin, file: '/root/state', until };
+    const holder = { name: 'ops', since: until, origin, pid: 1, call: 'c', kind: 'upgrade', hosts: [], beat: 1 };
+    const claim = JSON.stringify({ ...holder, hook, run: `${plan.planId} on ops2:/root/up.yaml.run` });
+    cluster.keys = new Map([['raft-inspector/upgrade', Buffer.from(claim)]]);
     await assert.rejects(run(plan), /upgrade-running: .* with a copy of its plan: ops2:\/root\/up\.yaml\.run/);
     assert.deepEqual(cluster.restarts, []);
-    cluster.keys.delete(key);
-    await run(plan, { oneStep: true });
-    cluster.keys.set(key, Buffer.from(`${plan.planId} on ${journal?.place}`));
-    await run(plan);
-    assert.equal(cluster.restarts.length, 3);
   });
 
   it('stops no member if another one has failed since the cluster was found stable', async () => {

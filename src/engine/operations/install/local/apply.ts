@@ -1,7 +1,6 @@
 import path from 'node:path';
-import { CorruptDataError, PartialError } from '../../../errors.ts';
 import { counted } from '../../../model/measure-words.ts';
-import { removeTree, syncPath } from '../../../system/durable.ts';
+import { syncPath } from '../../../system/durable.ts';
 import { makeBackup } from '../backup.ts';
 import { hasExactFiles } from '../build.ts';
 import type { BeforeSwap, DataToApply, SwapBegun } from '../data-site.ts';
@@ -17,7 +16,7 @@ import {
 import { checkOthersAreDown } from '../preflight.ts';
 import { reportedStep, Run, withRunLock } from '../run-steps.ts';
 import { removeOtherStaging, removeStaging } from '../staged.ts';
-import { isSwapped, refuseMovedOn, swapDirectory, swapFiles, swapState } from '../swap.ts';
+import { isSwapped, refuseMovedOn, swapFiles } from '../swap.ts';
 import { movedOnError } from '../work-area.ts';
 import type { ApplyWorld, RecoveryJob } from '../world.ts';
 import {
@@ -97,7 +96,7 @@ class ApplyRun extends Run<ApplyWorld> {
     const { plan, dataDir, work, lifted } = job;
     const { digest, tool } = plan;
     if (before.state === 'applied') {
-      await this.cleanUp();
+      this.cleanUp();
       return;
     }
     // An incomplete backup may go to another place in the next run, for example because its disk was full.
@@ -113,7 +112,7 @@ class ApplyRun extends Run<ApplyWorld> {
     }
     await this.swap();
     this.note({ event: 'applied' });
-    await this.cleanUp();
+    this.cleanUp();
   }
 
   private async backUp(): Promise<void> {
@@ -132,7 +131,7 @@ class ApplyRun extends Run<ApplyWorld> {
 
   private async swap(): Promise<void> {
     const { job } = this;
-    const { plan, swap, dataDir, ops, world } = job;
+    const { plan, dataDir, ops, world } = job;
     const { result, swapStarted } = this.state;
     const after = result ?? [];
     const isDone = swapStarted && (await isSwapped(job, after));
@@ -140,43 +139,27 @@ class ApplyRun extends Run<ApplyWorld> {
       // A server may have been started since the checks, on this host or another.
       checkNotInUse(dataDir, world);
       await checkOthersAreDown(job, 'begun');
-      // Between the two renames there is no data directory, so finishing the swap is more urgent than this.
-      if (swapState(job) !== 'gap') await this.verifiedBackup();
+      await this.verifiedBackup();
       // This comes last, because reading a large backup takes a while.
       await refuseMovedOn(job);
     }
     const exchange = async (): Promise<{ detail: string; status?: 'already' }> => {
       if (isDone && !(await hasExactFiles(dataDir, after, ops)))
         return { detail: 'by the run before; a server has written to it since', status: 'already' };
-      if (swap.kind === 'directory') swapDirectory(job, swap);
-      else await swapFiles(job, { changes: plan.changes, before: plan.files, after, mainFile: job.blocked });
+      await swapFiles(job, { changes: plan.changes, before: plan.files, after, mainFile: job.blocked });
       if (!(await hasExactFiles(dataDir, after, ops)))
         throw movedOnError(
           job,
           `${dataDir} is not what was swapped in: something writes to it`,
           'Find out what is writing, then undo the plan',
         );
-      const what = swap.kind === 'directory' ? path.join(dataDir, swap.path) : counted(plan.changes.length, 'file');
-      return { detail: `${what} exchanged` };
+      return { detail: `${counted(plan.changes.length, 'file')} exchanged` };
     };
-    await this.step('swap', exchange, swap.kind === plan.swap.kind ? {} : { byFile: true });
+    await this.step('swap', exchange, plan.swap.kind === 'files' ? {} : { byFile: true });
   }
 
-  /** Removes the swapped-out directory, but only after verifying that the backup holds it. */
-  private async cleanUp(): Promise<void> {
-    const { ops, away, work } = this.job;
+  private cleanUp(): void {
     removeStaging(this.job);
-    if (ops.facts(away) !== null) {
-      await this.verifiedBackup().catch((cause: unknown) => {
-        if (!(cause instanceof CorruptDataError)) throw cause;
-        throw new PartialError(
-          `the result is in place, and the backup is damaged: the original is kept in ${away}`,
-          'Copy that directory to a safe place: it is the only intact copy',
-          { cause },
-        );
-      });
-      removeTree(ops, away);
-    }
-    syncPath(ops, work);
+    syncPath(this.job.ops, this.job.work);
   }
 }

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { DriftError, RefusedError } from '../../../errors.ts';
 import { counted } from '../../../model/measure-words.ts';
+import { oldReleaseError } from '../../../model/old-release.ts';
 import { type FileChange, type RecoveryPlan, shortPlanId } from '../../../model/plan.ts';
 import { keepOwner } from '../../../system/copy.ts';
 import { makeDirectories, removeTree, renameDurably, syncPath } from '../../../system/durable.ts';
@@ -21,7 +22,7 @@ import {
   removeStaging,
   tryLink,
 } from '../staged.ts';
-import { makeParentDirectories, swapDirectory, swapFiles, swapState } from '../swap.ts';
+import { isInDirectorySwap, makeParentDirectories, swapFiles, swapState } from '../swap.ts';
 import { freeName, listFirstFew, MOVED_ON, movedOnError } from '../work-area.ts';
 import type { LocalWorld, RecoveryJob } from '../world.ts';
 import { refuseOtherPlanWithSameId } from './checks.ts';
@@ -30,6 +31,7 @@ export function examineLocalUndo(job: RecoveryJob): DataToUndo {
   const { plan, dataDir, ops, world } = job;
   const journal = Journal.read(job.journal, ops);
   const begun = journal.stateOf(plan.planId);
+  if (isInDirectorySwap(plan, begun)) throw oldReleaseError(`the interrupted swap of plan ${job.shortId}`);
   return {
     dataDir,
     state: begun.state,
@@ -40,11 +42,7 @@ export function examineLocalUndo(job: RecoveryJob): DataToUndo {
     checkIsLatestPlan: () => checkIsLatestPlan(job, begun, journal),
     chooseRestoration: () => chooseRestoration(job, begun),
     examineAgain: async () => examineLocalUndo(job),
-    whileLocked: (work) =>
-      withRunLock(job.work, world, () => {
-        finishInterruptedSwap(job);
-        return work();
-      }),
+    whileLocked: (work) => withRunLock(job.work, world, work),
   };
 }
 
@@ -69,14 +67,6 @@ async function chooseRestoration(job: RecoveryJob, begun: PlanProgress): Promise
   };
 }
 
-/** Finishes an apply that stopped between its two renames, because there is no data directory to restore until then. */
-function finishInterruptedSwap(job: RecoveryJob): void {
-  const { plan, swap, ops } = job;
-  if (swap.kind !== 'directory') return;
-  const { state, swapStarted } = Journal.read(job.journal, ops).stateOf(plan.planId);
-  if (state === 'applying' && swapStarted && swapState(job) === 'gap') swapDirectory(job, swap);
-}
-
 class UndoRun extends Run<LocalWorld> {
   async execute({ manner, found = [] }: UndoMethod): Promise<void> {
     const { undo, state } = this.state;
@@ -88,15 +78,14 @@ class UndoRun extends Run<LocalWorld> {
         await this.verifiedBackup();
         return { detail: `${counted(plan.files.length, 'file')} of the backup, sha256 equal` };
       });
-      // The backup holds a copy of the directory that the apply moved away.
       if (JSON.stringify(manner) !== JSON.stringify(undo?.manner)) {
-        this.removeLeftovers();
+        removeStaging(this.job);
         this.note({ event: 'undo', manner, from: found, overrides });
       }
       await this.restore(await this.verifiedBackup(), manner, found);
     }
     if (!isUndone) this.note({ event: 'undone', ...(manner === null && overrides.length > 0 ? { overrides } : {}) });
-    this.removeLeftovers();
+    removeStaging(this.job);
     syncPath(ops, work);
   }
 
@@ -104,8 +93,7 @@ class UndoRun extends Run<LocalWorld> {
     const { plan, dataDir, ops, world } = this.job;
     checkNotInUse(dataDir, world);
     await this.step('restore', async () => {
-      if (manner.kind === 'directory') await this.restoreDirectory(backup, manner, found);
-      else if (manner.setAside === null) await this.restoreFiles(backup, found);
+      if (manner.setAside === null) await this.restoreFiles(backup, found);
       else await restoreAndSetAside(this.job, backup, manner.setAside);
       if (!(await hasExactFiles(dataDir, plan.files, ops)))
         throw new DriftError(
@@ -131,42 +119,6 @@ class UndoRun extends Run<LocalWorld> {
     await restoreFrom(this.job, backup, blocked === null ? wanted : [...wanted, blocked]);
     const directories = new Set(backup.manifest.entries.map((entry) => entry.path));
     await swapFiles(this.job, { changes, before, after: plan.files, directories, mainFile: blocked });
-  }
-
-  /** Finishes an undo that an earlier version began. */
-  private async restoreDirectory(
-    backup: VerifiedBackup,
-    manner: UndoManner,
-    found: readonly TreeFile[],
-  ): Promise<void> {
-    const { dataDir, away, ops } = this.job;
-    const { path: part, setAside } = manner;
-    // Once the current directory is moved away, the staged one is complete and must not be built again.
-    if (ops.facts(setAside ?? away) === null) {
-      await this.refuseWrites(manner, found);
-      await restoreFrom(this.job, backup, [part]);
-      // That may have taken long enough for a server to start, write and stop.
-      await this.refuseWrites(manner, found);
-      // If all of it was moved away by hand, an empty directory is swapped out.
-      makeDirectories(ops, path.join(dataDir, part), 0o700);
-    }
-    swapDirectory(this.job, manner);
-  }
-
-  /** @throws {DriftError} `data-moved-on` if the data has changed and would not be kept. */
-  private async refuseWrites({ setAside }: UndoManner, found: readonly TreeFile[]): Promise<void> {
-    const { dataDir, ops } = this.job;
-    if (setAside !== null || (await hasExactFiles(dataDir, found, ops))) return;
-    throw new DriftError(
-      MOVED_ON,
-      `${dataDir} has changed since this undo was begun`,
-      `Writes accepted since would be lost. To go back anyway, and keep what is there now: --override ${MOVED_ON}`,
-    );
-  }
-
-  private removeLeftovers(): void {
-    removeStaging(this.job);
-    removeTree(this.job.ops, this.job.away);
   }
 }
 
@@ -217,8 +169,6 @@ async function chooseUndoMethod(job: RecoveryJob, begun: PlanProgress): Promise<
   if (!begun.swapStarted || (swapped === 'before' && ops.facts(dataDir)?.kind === 'directory'))
     return checkUntouched(job);
   const manner: UndoManner = { kind: 'files', path: '', setAside: null };
-  if (swapped === 'gap')
-    return { detail: 'the swap of the apply was interrupted: it is finished first, then undone', manner };
   const found = await filesNow(job);
   const blocker = isBlocked(job, job.blocked) ? job.blocked : null;
   const moved = movedFiles(plan, begun, found).filter((file) => file !== blocker);

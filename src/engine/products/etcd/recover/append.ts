@@ -20,7 +20,7 @@ import { RECORD } from '../disk/wal-frame.ts';
 import { walkWal } from '../disk/wal-scan.ts';
 import { encodeConfChangeEntry, encodeHardState, memberJson, promoteJson } from '../write/raft-messages.ts';
 import { appendToSegment, WalEncoder, type WalEnd } from '../write/wal.ts';
-import { buildDb, bumpEdits, judgeRevision, kubernetesFacts } from './bump.ts';
+import { judgeRevision, kubernetesFacts } from './bump.ts';
 import { checkEtcd } from './check.ts';
 import { requireLayout } from './data-directory.ts';
 import { type EtcdMembership, membershipAt, memberWords, minorAt } from './membership.ts';
@@ -49,10 +49,7 @@ export const etcdAppendTarget: RecoveryTarget = {
   serves: () => true,
   draft: draftAppend,
   build: buildAppend,
-  check: async (directory, outcome, parameters) => {
-    const { bump } = appendSchema.parse(parameters);
-    return checkEtcd(directory, outcome, bump, bump?.db ?? null);
-  },
+  check: async (directory, outcome) => checkEtcd(directory, outcome, null, null),
 };
 
 /**
@@ -149,7 +146,7 @@ function draftFromAppendPlan(
 
 async function buildAppend({ dataDir, into, parameters: given, progress }: BuildRequest): Promise<void> {
   const parameters = appendSchema.parse(given);
-  const { tail, endOffset, crc, bump } = parameters;
+  const { tail, endOffset, crc } = parameters;
   const parts = readParts(dataDir, { depth: 'log', ...(progress ? { progress } : {}) });
   const end = findLogEnd(parts);
   if (parts.directory.segments.at(-1)?.name !== tail || end?.byteOffset !== endOffset || end.crc !== crc) {
@@ -161,7 +158,6 @@ async function buildAppend({ dataDir, into, parameters: given, progress }: Build
   }
   using source = FileSource.open(path.join(dataDir, tail), tail);
   appendToSegment(source, end, appendRecords(parameters), path.join(into, tail));
-  if (bump) await buildDb(path.join(dataDir, bump.db), path.join(into, bump.db), bumpEdits(bump.revision));
 }
 
 /** Why nothing can be appended to the log. */

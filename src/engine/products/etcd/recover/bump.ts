@@ -71,12 +71,12 @@ export function requireRevision(revision: number | null): number {
 
 /**
  * Returns a function that gives the payload of an entry as it has to be after the bump, or null if it stays. Call it in
- * log order. Plans of earlier versions have no `before`: they were made only where no transaction was waiting.
+ * log order.
  */
 export function entryRewriter(
   bump: BumpParameters | null,
 ): (entry: { index: number; kind: string; data: Uint8Array }) => Buffer | null {
-  if (bump?.before === undefined) return () => null;
+  if (bump === null) return () => null;
   const { revision: from, compacted, applied } = bump.before;
   const shift = new RevisionShift({ from, to: bump.revision, compacted });
   return ({ index, kind, data }) => (kind === 'command' && index > applied ? shift.rewrite(data) : null);
@@ -88,7 +88,7 @@ export function bumpLines(
   bump: BumpParameters | null,
   keepTo: number,
 ): { wal: string[]; db: string[] } {
-  if (bump?.before === undefined) return { wal: [], db: [] };
+  if (bump === null) return { wal: [], db: [] };
   const { revision, before } = bump;
   const rewrite = entryRewriter(bump);
   let count = 0;

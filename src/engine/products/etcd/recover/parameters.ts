@@ -15,7 +15,7 @@ const bumpSchema = z.strictObject({
   db: below,
   revision: counter.min(2),
   /** The db before the bump. The entries after `applied` are rewritten to fit the new revisions. */
-  before: z.strictObject({ revision: counter, compacted: z.int().min(-1), applied: counter }).optional(),
+  before: z.strictObject({ revision: counter, compacted: z.int().min(-1), applied: counter }),
 });
 
 const changeSchema = z.strictObject({
@@ -34,8 +34,8 @@ export const appendSchema = z.strictObject({
   vote: id.nullable(),
   commit: counter,
   changes: z.array(changeSchema).min(1).max(10_000),
-  /** Set only in plans of earlier versions. Today a bump rebuilds the log. */
-  bump: bumpSchema.nullable(),
+  /** A bump needs a rebuild of the log. */
+  bump: z.null(),
 });
 
 const memberSchema = z.strictObject({
@@ -53,7 +53,7 @@ export const rebuildSchema = z.strictObject({
   /** The file that becomes `db`: the db itself, or one received from a leader. Null: the log fills an empty db. */
   dbFrom: below.nullable(),
   /** The `.snap` file whose v2 keys are kept. */
-  storeFrom: below.nullable().default(null),
+  storeFrom: below.nullable(),
   clusterId: id,
   snapshot: z.strictObject({ term: counter, index: counter }),
   /** The last entry that is kept. It equals the snapshot's index if no entry is kept. */

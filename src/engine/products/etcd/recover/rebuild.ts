@@ -82,7 +82,7 @@ export function draftRebuild(
       : predictTailEffect(source.reading, base.content, base.applied + 1, keepTo);
   const kubernetes = kubernetesFacts(source, { ...base, keepTo }, decision);
   const bump = planBump(layout.db, { ...base, keepTo }, decision);
-  const raisedBy = bump === null ? 0 : bump.revision - (bump.before?.revision ?? 0);
+  const raisedBy = bump === null ? 0 : bump.revision - bump.before.revision;
   const parameters = {
     walDir: layout.walDir,
     snapDir: layout.snapDir,

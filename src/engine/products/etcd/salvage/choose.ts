@@ -70,7 +70,7 @@ export class Salvager implements Disposable {
   /** If the log ends before the newest transaction, an older one has less doubt only because it lacks later writes. */
   private isBetter(result: SalvagedDb, other: SalvagedDb): boolean {
     const lead = Math.max(result.applied, this.log.last) - Math.max(other.applied, this.log.last);
-    return lead === 0 || this.member.logUse === 'one-stretch' ? result.doubts.weight < other.doubts.weight : lead > 0;
+    return lead === 0 ? result.doubts.weight < other.doubts.weight : lead > 0;
   }
 
   private *tryBases(): Generator<SalvagedDb> {
@@ -141,12 +141,7 @@ export class Salvager implements Disposable {
     const later = remains.after(applied);
     doubtLostEntries(log, applied, later, doubts);
     const others = { [Symbol.iterator]: () => this.listOtherViews(stale) };
-    const { logUse } = this.member;
-    const db = salvageDb(
-      base,
-      { log: remains.upTo(applied), logUse, supplies: this.listSupplies(view), others },
-      doubts,
-    );
+    const db = salvageDb(base, { log: remains.upTo(applied), supplies: this.listSupplies(view), others }, doubts);
     const newest = this.own?.views[0];
     if (newest !== undefined && !(view === newest && db.isEndProven)) this.doubtUncommitted(newest, doubts);
     const advanced = later && applyLaterEntries(db, later, Math.max(applied, log.last));
@@ -157,12 +152,12 @@ export class Salvager implements Disposable {
 
   /** A later leader may have replaced the end of the log, in records that are lost. The db's newest term can rule that out. */
   private doubtUncommitted(view: View, doubts: Doubts): void {
-    const { log, member } = this;
+    const { log } = this;
     const committed = log.survey.hardState?.commit ?? 0;
     // A killed server often has not recorded the commit of its very last entries, and etcd 3.4 records no term.
     const mayDiffer = view.applied < log.last || (view.applied === log.last && bucketOf(view, 'meta').rows.has('term'));
     const isOpen = committed < view.applied && mayDiffer && !this.hasSameTerm(view);
-    if (!isOpen || member.logUse !== 'all-stretches') return;
+    if (!isOpen) return;
     doubts.addEntries(committed + 1, null);
     doubts.addLoss(
       `The entries after ${committed} may have been replaced, so their keys may have values that were never committed.`,

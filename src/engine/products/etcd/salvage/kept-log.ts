@@ -7,13 +7,6 @@ import type { MemberParts } from '../disk/member-parts.ts';
 import type { Doubts } from './doubts.ts';
 import type { IntactLog } from './log-facts.ts';
 
-/**
- * How much a salvage takes from the log. The plans of release 0.4.0 were reviewed for `one-stretch`: the entries from
- * which the server can continue, and no users or roles. Its results must not change.
- */
-export const LOG_USES = ['one-stretch', 'all-stretches'] as const;
-export type LogUse = (typeof LOG_USES)[number];
-
 export interface KeptLog extends IntactLog {
   readonly survey: LogSurvey;
   readonly lastTerm: Term;
@@ -26,11 +19,13 @@ export interface KeptLog extends IntactLog {
  * @param applied The last entry that its database has applied. Damage before that entry costs nothing. With 0, no
  * transaction is left that the log would have to follow, and the entries after the last damage are kept.
  */
-export function openKeptLog(reading: MemberReading, parts: MemberParts, applied: LogIndex, use: LogUse): KeptLog {
-  const across = readPastDamage(parts, applied, use);
-  const survey = across ?? parts.log.survey;
+export function openKeptLog(reading: MemberReading, parts: MemberParts, applied: LogIndex): KeptLog {
+  const { directory, log } = parts;
+  const lastDamage = log.survey.reports.findLast(({ toIndex }) => toIndex !== null);
+  const consistentIndex = applied || (lastDamage?.toIndex ?? 0);
+  const survey = readAcross(directory.segments, log, { consistentIndex }) ?? log.survey;
   const { run } = survey;
-  const mayHideEnd = parts.log.survey.closedAt !== null && (across === null || use === 'all-stretches');
+  const mayHideEnd = log.survey.closedAt !== null;
   const ends = mayHideEnd && survey.isFatallyDamaged ? survey.reports.slice(-1) : [];
   const heldTo = Math.max(reading.report.commitFloor, applied, ...ends.map(({ tail }) => tail?.index ?? Infinity));
   // etcd logs an entry before it applies it, so such a log has lost its end. A snapshot from a leader replaces the log.
@@ -48,17 +43,6 @@ export function openKeptLog(reading: MemberReading, parts: MemberParts, applied:
       for (const record of reading.records(range)) if (record.type === 'entry') yield record;
     },
   };
-}
-
-function readPastDamage({ directory, log }: MemberParts, applied: LogIndex, use: LogUse): LogSurvey | null {
-  const lastDamage = log.survey.reports.findLast(({ toIndex }) => toIndex !== null);
-  if (use === 'all-stretches')
-    return readAcross(directory.segments, log, { consistentIndex: applied || (lastDamage?.toIndex ?? 0) });
-  const across = readAcross(directory.segments, log, { consistentIndex: applied });
-  if (across === null || across.closedAt !== null) return across;
-  // A committed snapshot after the last entry counts as one from a leader, which replaces the log.
-  const snapshot = across.snapshots.at(-1)?.index ?? 0;
-  return snapshot > across.run.last && snapshot <= (across.hardState?.commit ?? 0) ? null : across;
 }
 
 /** The log of a file that has none. */

@@ -7,7 +7,7 @@ import { listDirectory } from '../../../system/file-source.ts';
 import type { MemberParts } from '../disk/member-parts.ts';
 import { readParts } from '../disk/reader.ts';
 import { listDbErrors, needsSalvage } from '../recover/rebuild-base.ts';
-import { emptyLog, type KeptLog, type LogUse, openKeptLog } from './kept-log.ts';
+import { emptyLog, type KeptLog, openKeptLog } from './kept-log.ts';
 import { type LogRemains, onlyKept, readLogRemains } from './log-remains.ts';
 
 export interface DamagedMember {
@@ -21,7 +21,6 @@ export interface DamagedMember {
   /** All members that its cluster is known to have had. */
   readonly members: ReadonlySet<MemberId>;
   readonly isRestored: boolean;
-  readonly logUse: LogUse;
   /** @param applied The last entry that its database has applied, or 0. */
   openLog(applied: LogIndex): { log: KeptLog; remains: LogRemains };
 }
@@ -30,7 +29,6 @@ export function describeMember(
   reading: MemberReading,
   parts: MemberParts,
   changed: DamagedMember['changed'],
-  logUse: LogUse = 'all-stretches',
 ): DamagedMember {
   const { report, configurations } = reading;
   const { db, snapDir, snapPrefix } = parts.directory;
@@ -45,10 +43,9 @@ export function describeMember(
     received,
     members: new Set([report.memberId ?? '', ...listed]),
     isRestored: report.restored === true,
-    logUse,
     openLog(applied) {
-      const log = openKeptLog(reading, parts, applied, logUse);
-      return { log, remains: logUse === 'one-stretch' ? onlyKept(log) : readLogRemains(parts, log, applied) };
+      const log = openKeptLog(reading, parts, applied);
+      return { log, remains: readLogRemains(parts, log, applied) };
     },
   };
 }
@@ -83,5 +80,5 @@ function hasUnreachedWrites({ dataDir, reading }: SourceDirectory): boolean {
 export function describeFile(file: string): DamagedMember {
   const db = { path: file, name: path.basename(file) };
   const openLog = (applied: LogIndex) => ({ log: emptyLog(applied), remains: onlyKept(emptyLog(applied)) });
-  return { db, changed: null, received: [], members: new Set(), isRestored: false, logUse: 'all-stretches', openLog };
+  return { db, changed: null, received: [], members: new Set(), isRestored: false, openLog };
 }

@@ -5,7 +5,6 @@ import type { LogIndex, LogPosition } from '../../../model/raft.ts';
 import type { EtcdRequest } from '../data/requests.ts';
 import { completeKeys, type CompletedKeys } from './complete-keys.ts';
 import type { Doubts } from './doubts.ts';
-import type { LogUse } from './kept-log.ts';
 import { type IntactLog, readRequests } from './log-facts.ts';
 import type { Supply } from './patches.ts';
 import { encodePosition } from './rows.ts';
@@ -23,7 +22,6 @@ export interface Base {
 
 export interface Materials {
   readonly log: IntactLog;
-  readonly logUse: LogUse;
   readonly supplies: Iterable<Supply>;
   readonly others: Iterable<Schema>;
 }
@@ -38,11 +36,11 @@ export interface SalvagedDb extends CompletedKeys, RepairedBuckets, Pick<Base, '
 }
 
 /** @param doubts What is already known to be in doubt about this base. */
-export function salvageDb(base: Base, { log, logUse, supplies, others }: Materials, doubts: Doubts): SalvagedDb {
+export function salvageDb(base: Base, { log, supplies, others }: Materials, doubts: Doubts): SalvagedDb {
   const { applied, compaction, buckets } = base.schema;
   const schema = { applied, compaction, buckets: checkBuckets(buckets) };
   const keys = completeKeys(schema, base.keys, { supplies, log, doubts });
-  const repaired = repairBuckets(schema, keys, others, doubts, logUse);
+  const repaired = repairBuckets(schema, keys, others, doubts);
   return { ...keys, ...repaired, label: base.label, origin: base.origin, applied, doubts };
 }
 

@@ -9,7 +9,6 @@ import { decodeUser } from '../users.ts';
 import type { CompletedKeys } from './complete-keys.ts';
 import type { Doubts } from './doubts.ts';
 import type { History } from './history.ts';
-import type { LogUse } from './kept-log.ts';
 import type { LogFacts } from './log-facts.ts';
 import { advanceAccounts, findAccounts } from './logged-accounts.ts';
 import { startOf } from './positions.ts';
@@ -50,7 +49,6 @@ export function repairBuckets(
   keys: CompletedKeys,
   others: Iterable<Schema>,
   doubts: Doubts,
-  logUse: LogUse = 'all-stretches',
 ): RepairedBuckets {
   const buckets = new Map([...schema.buckets].map(([name, { rows }]) => [name, new Map(rows)]));
   const rowsOf = (name: string): Rows => openBucket(buckets, name);
@@ -69,7 +67,7 @@ export function repairBuckets(
     return copy === null;
   });
   if (!isAuthKnown) repairAuthSetting(buckets, isEnabled, revision, doubts);
-  if (lost.length > 0 && logUse === 'all-stretches') {
+  if (lost.length > 0) {
     const logged = findAccounts(keys.facts.log, schema.applied, isAuthKnown ? revision : null);
     addLoggedAccounts(buckets, lost, logged, doubts);
   }

@@ -19,7 +19,6 @@ import { buildRebuild, draftRebuild } from '../recover/rebuild.ts';
 import { type GivenBase, needsSalvage } from '../recover/rebuild-base.ts';
 import { encodeUser } from '../users.ts';
 import { Salvager } from './choose.ts';
-import { LOG_USES } from './kept-log.ts';
 import { describeMember, isSalvageable, listChanged } from './member.ts';
 import { describeSalvage, holdsKubernetesRows } from './report.ts';
 import { listBuckets, type SalvagedDb } from './salvaged-db.ts';
@@ -30,7 +29,8 @@ const salvageSchema = rebuildSchema.extend({
     donors: z.array(donorSchema).max(100),
     /** The revisions whose rows differ from the log. Only a reading of the whole db finds them. */
     changed: z.array(z.int()).max(200_000).nullable(),
-    logUse: z.enum(LOG_USES).default('one-stretch'),
+    /** Names the search. One that gives other results needs another name. */
+    logUse: z.literal('all-stretches'),
     /** The build repeats the search, and has to arrive at this digest. */
     digest: z.string().length(64),
     /** The user who replaces the lost administrators, with a bcrypt hash. */
@@ -89,7 +89,7 @@ export const etcdSalvageTarget: SalvageTarget = {
     const parts = readParts(request.dataDir, { depth: 'log' });
     const missing = planned.donors.find((donor) => !pathExists(donor.path));
     if (missing !== undefined) throw sourceChangedError(missing.path, 0, 'the salvage needs it, and it is gone');
-    using salvager = new Salvager(describeMember(reading, parts, planned.changed, planned.logUse), planned.donors);
+    using salvager = new Salvager(describeMember(reading, parts, planned.changed), planned.donors);
     const db = salvager.choose();
     if (digestOf(db, salvager) !== planned.digest)
       throw sourceChangedError(parameters.db, 0, 'the salvage no longer gives the result that was planned');

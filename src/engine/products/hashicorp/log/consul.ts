@@ -94,13 +94,6 @@ export const CONSUL: LogRules = {
     'agent: Check … failed:',
     'agent: http request failed',
   ],
-  released: {
-    messages: [
-      { text: 'failed to heartbeat to', cause: causes.STOPPED },
-      { text: 'No known Consul servers', cause: causes.STOPPED },
-      { text: 'Error starting agent', cause: causes.START_FAILED },
-    ],
-  },
   ofClients: ['http: TLS handshake error'],
   events: {
     ...EVENTS,

@@ -36,13 +36,6 @@ export const NOMAD: LogRules = {
     'consul.sync',
     'to query Consul datacenters…connection refused',
   ],
-  released: {
-    messages: [
-      { text: 'failed to heartbeat to', cause: causes.STOPPED },
-      { text: 'Error starting agent', cause: causes.START_FAILED },
-    ],
-    ignores: /(?:\] +|"@module":")client\.(?:alloc_runner|driver_mgr|fingerprint_mgr)/,
-  },
   ofClients: ['http: TLS handshake error'],
   events: {
     ...EVENTS,

@@ -217,12 +217,6 @@ export const VAULT: LogRules = {
     'post-unseal setup failed…node is not the leader',
     'post-unseal setup failed…leadership lost',
   ],
-  released: {
-    messages: [
-      { text: 'failed to heartbeat to', cause: causes.STOPPED },
-      { text: 'Error initializing ', cause: causes.START_FAILED },
-    ],
-  },
   ofClients: ['http: TLS handshake error'],
   events: {
     ...RAFT_EVENTS,

@@ -11,10 +11,7 @@ import { inDirectory, type RaftLayout } from '../disk/layout.ts';
 type Voter = RaftServer & { suffrage: 0 };
 
 /** The program's `node-id` file, if the plan writes it. */
-export const nodeIdSchema = z
-  .strictObject({ file: insidePath, id: z.string().min(1) })
-  .nullable()
-  .default(null);
+export const nodeIdSchema = z.strictObject({ file: insidePath, id: z.string().min(1) }).nullable();
 export type NodeIdFile = z.output<typeof nodeIdSchema>;
 
 export function buildNodeId(into: string, node: NodeIdFile): void {

@@ -34,7 +34,6 @@ export function checkResult(directory: string, more: (reading: MemberReading) =>
 }
 
 function readBackLine({ report, findings }: MemberReading): CheckLine {
-  // A plan of an older version does not know that the state has to be rebuilt.
   const { isStateLost, whyNotWhole } = assess(report, findings, findingEffects);
   if (isStateLost) return checkLine('read back', false, `${whyNotWhole}. Plan again`);
   if (!report.startable.ok) return checkLine('read back', false, `cannot be started: ${report.startable.reason}`);

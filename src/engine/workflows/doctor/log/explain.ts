@@ -15,8 +15,7 @@ import { PRODUCTS } from '../../../products/index.ts';
 import { readLogLines, type SkippedText } from './read-lines.ts';
 import { chooseFirst, type ExplainedSighting, explainSightings, listNotes } from './readings.ts';
 import type { LogRecord } from './records.ts';
-import { ReleasedMessages } from './released-causes.ts';
-import { type LoggedError, LogScan, type Quote, quote, type Sighting, type Timeline } from './scan.ts';
+import { type LoggedError, LogScan, type Quote, type Sighting, type Timeline } from './scan.ts';
 import { isLeaderless } from './timeline.ts';
 import { isFallback, Vocabulary } from './vocabulary.ts';
 
@@ -95,12 +94,10 @@ export async function explainLines(
   const candidates = await loadCandidates(kind);
   const tables = candidates.map(({ rules }) => rules);
   const vocabulary = vocabularyFor(kind, candidates);
-  const released = new ReleasedMessages(tables, vocabulary);
   let records = 0;
   const onRecord = (record: LogRecord): void => {
     records += 1;
     if (records <= SIGNED_RECORDS) countSigns(candidates, record);
-    released.add(record);
   };
   const scan = new LogScan(vocabulary, { onRecord });
   const skipped = (await read((line) => scan.add(line))) ?? null;
@@ -124,7 +121,7 @@ export async function explainLines(
     ...(skipped !== null && { skipped }),
     diagnosis: first === undefined ? null : diagnoseFrom(first, { ...timeline, sightings }),
     conditions: listConditions(sightings, first),
-    messages: listMessages(sightings, released),
+    messages: listMessages(sightings),
     errors,
     ...(notes.length > 0 && { notes }),
   };
@@ -182,22 +179,11 @@ function quoteOf(group: readonly [Sighting, ...Sighting[]]): Quote {
   return { count: group.reduce((sum, { count }) => sum + count, 0), lineNumber, line, time, member };
 }
 
-function listMessages(sightings: readonly Sighting[], released: ReleasedMessages): LoggedMessage[] {
-  const known = groupBy(sightings, ({ message }) => message).map((group) => {
+function listMessages(sightings: readonly Sighting[]): LoggedMessage[] {
+  return groupBy(sightings, ({ message }) => message).map((group) => {
     const [{ message, causes, isPast }] = group;
-    const ids = new Set([...causes, ...released.causesOf(message)].map(({ id }) => id));
-    return { message: message.text, causes: [...ids], ...quoteOf(group), isPast };
+    return { message: message.text, causes: [...new Set(causes.map(({ id }) => id))], ...quoteOf(group), isPast };
   });
-  // Such a record opens no condition, so nothing of it remains at the end.
-  const unknown = released.unknown
-    .filter(({ text }) => !known.some(({ message }) => message === text))
-    .map(({ text, cause, count, last }) => ({
-      message: text,
-      causes: [cause.id],
-      ...quote(last, count, null),
-      isPast: true,
-    }));
-  return [...known, ...unknown];
 }
 
 /** Every election leaves the symptoms of a lost majority, so one that is over is not called that. */

@@ -37,7 +37,7 @@ interface DrillEvent extends PlanEvent, Partial<StoppedMember> {
   readonly runId?: string;
   readonly hosts?: readonly string[];
   readonly keys?: DrillKeys;
-  /** For `stop`: the name of the hooks' files. Earlier versions omit it, and used a shortened id. */
+  /** For `stop`: the name of the hooks' files. Without it, an old release has named them in another way. */
   readonly fileName?: string;
 }
 

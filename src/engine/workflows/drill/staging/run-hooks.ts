@@ -1,7 +1,8 @@
 import path from 'node:path';
 import { CheckFailedError } from '../../../errors.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
-import { cutHexNameFor, hexNameFor } from '../../../model/file-names.ts';
+import { hexNameFor } from '../../../model/file-names.ts';
+import { oldReleaseError } from '../../../model/old-release.ts';
 import { sleep } from '../../../system/wait.ts';
 import { forgetCommand } from '../../../operations/steps/command-once.ts';
 import type { Gate, Pass } from '../../../operations/change/gate.ts';
@@ -87,12 +88,7 @@ export function noteStillDown(journal: DrillJournal, member: HookedMember): void
 }
 
 function commandFile(journal: DrillJournal, verb: HookVerb, { id }: HookedMember): string {
-  const stops = journal.events.filter(({ event }) => event === 'stop');
-  const own = stops.findLast(({ member }) => member?.id === id);
-  // Of the members that shared a shortened name, the one that was stopped last has the files.
-  const cut = cutHexNameFor(id);
-  const owner = stops.findLast(
-    ({ member, fileName }) => fileName === undefined && cutHexNameFor(member?.id ?? '') === cut,
-  );
-  return path.join(journal.directory, `${verb}-${own !== undefined && own === owner ? cut : hexNameFor(id)}`);
+  const stop = journal.events.findLast(({ event, member }) => event === 'stop' && member?.id === id);
+  if (stop !== undefined && stop.fileName === undefined) throw oldReleaseError('the interrupted drill');
+  return path.join(journal.directory, `${verb}-${hexNameFor(id)}`);
 }

@@ -143,9 +143,6 @@ export function refuseOtherSnapshot(journal: RunJournal, snapshot: SnapshotFileR
   // A repository may have received a snapshot of the rebuilt cluster since.
   if (repo !== undefined && confirmed?.repo === repo) return;
   const isRestore = 'restored' in rebuild.from;
-  // The journal of an older release shows only the entry at which the kept data ends.
-  const [index, { lastIndex }] = [snapshot.index ?? 0, rebuild.former];
-  if (confirmed?.snapshot === undefined && (isRestore ? index === lastIndex : index <= lastIndex)) return;
   if (confirmed?.snapshot?.digest === identifySnapshot(snapshot).digest) return;
   const done = isRestore ? `restored another snapshot (${confirmed?.preview.source})` : `recovered ${rebuild.host}`;
   throw new UsageError(

@@ -6,6 +6,7 @@ import type { Records } from '../../../operations/change/records.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { type Course, hostsWith } from './course.ts';
 import type { RunJournal } from './journal.ts';
+import { isOldRun } from './old-case.ts';
 import type { RunOptions } from './options.ts';
 import { chooseCase, unusedCase } from './run-case.ts';
 import {
@@ -44,7 +45,7 @@ export function followRecord(records: Records, local: RunJournal, options: RunOp
   const localId = runIdOf(local.recorded);
   const isOther = local.isUnfinished && localId !== run.runId;
   const isOvertaken = isOther && run.replaces.includes(localId ?? '');
-  // This command's run could not be recorded, or was begun by an earlier version.
+  // This command's run could not be recorded.
   const isLater = (local.lines[0]?.at ?? '') > (run.lines[0]?.at ?? '');
   if (isOther && !isOvertaken && (isLater || !run.isUnfinished)) return NOTHING;
 
@@ -62,9 +63,9 @@ function followRun(run: RecordedRun, records: Records, local: RunJournal, option
   if (own !== undefined && isUpToDate(own, run))
     return own.caseDir === local.caseDir || !own.isUnfinished ? NOTHING : { ...NOTHING, directory: own.caseDir };
   if (own === undefined && !run.isUnfinished) return NOTHING;
-  // On hosts, a new case has always begun a new run. Anywhere, it is the way past an undo that must not be finished.
-  const isUndoing = run.lines.some(({ event }) => event === 'undoing');
-  if (own === undefined && caseDir !== undefined && (records.places[0]?.isShared !== true || isUndoing))
+  // On hosts, a new case has always begun a new run. Anywhere, it is the way past what cannot be finished.
+  const isStuck = run.lines.some(({ event }) => event === 'undoing') || isOldRun(run.lines);
+  if (own === undefined && caseDir !== undefined && (records.places[0]?.isShared !== true || isStuck))
     return leftUnfinished(run, records);
   const directory = adoptRecordedRun(run, options, caseDir);
   if (!run.isUnfinished) return { ...NOTHING, directory: caseDir ?? chooseCase(hosts) };

@@ -95,10 +95,7 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
     oldVoters: (rebuild && confirmed.at(-1)?.preview.oldVoters) ?? null,
     ...(rebuild && { renewed: [...new Set([rebuild.host, ...joined])].map(asVoter) }),
     ...(lostSince.length > 0 && { lostSince }),
-    // The journal of an older release does not record the words.
-    repeated: (options.replace ?? []).filter((word) =>
-      confirmed.some(({ replace }) => replace?.includes(word) ?? true),
-    ),
+    repeated: (options.replace ?? []).filter((word) => confirmed.some(({ replace }) => replace?.includes(word))),
     hosts: new Map(survey.hosts.map(({ name }) => [name, history(name)])),
   };
 }

@@ -96,7 +96,6 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
     return { risks: describeMissingPods(pods, course.source !== null), oldVoters: [], missingPods: isChanging && pods };
   const missing = survey.missing.map(({ host }) => host);
   const oldVoters = describeOldVoters(course, survey);
-  // The case of an older release does not list the old voters.
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   const advice = isChanging ? describeMissing(missing, isUnexplained) : [];
   return { risks: [...describeSilence(survey.missing), ...oldVoters, ...advice], oldVoters };

@@ -43,13 +43,8 @@ export function refuseOtherTarget(journal: RunJournal, options: RunOptions): voi
   const isOther =
     rebuild === null
       ? describePoint(binding.target) !== null && describePoint(given) === null
-      : given !== undefined && !isDeepStrictEqual(given, binding.target) && isKnown(binding.target, given);
+      : given !== undefined && !isDeepStrictEqual(given, binding.target);
   if (isOther) throw new OtherTargetError(binding.target, journal);
-}
-
-/** The journal of an older release does not record the timeline. */
-function isKnown(recorded: RestoreTarget | undefined, given: RestoreTarget): boolean {
-  return recorded !== undefined || describePoint(given) !== null;
 }
 
 /** A rewind that has replaced no data yet binds no command without a repository. Returns the notice for such a command. */

@@ -30,6 +30,7 @@ import { withFirstLoss } from './first-loss.ts';
 import { listRecordedRevisions } from './known-revisions.ts';
 import { findLeftDrill, NO_DRILL } from './left-drill.ts';
 import { growCluster } from './grow.ts';
+import { refuseOldRun } from './old-case.ts';
 import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
@@ -247,6 +248,7 @@ class Run {
 
   private async choose(survey: Survey): Promise<Chosen> {
     const { options, backup } = this;
+    refuseOldRun(this.runCase.journal);
     await dropUnappliedRebuilds(this.runCase, survey);
     await dropOutdatedRejoins(this.runCase, survey);
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));

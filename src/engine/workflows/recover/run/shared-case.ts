@@ -65,15 +65,9 @@ function withoutCommands(line: JournalLine): JournalLine {
 }
 
 /** Returns the run, or else why it is not known whether there is one. Null if there is none. */
-export function readRecordedRun({
-  found,
-  oldFiles,
-  doubts,
-  renamed,
-}: Records): RecordedRun | { readonly doubt: string } | null {
-  const files = found.recovery === undefined ? oldFiles : new Map(Object.entries(found.recovery.files));
-  if (found.recovery === undefined && !files.has(RUN_JOURNAL))
-    return doubts.recovery === undefined ? null : { doubt: doubts.recovery };
+export function readRecordedRun({ found, doubts, renamed }: Records): RecordedRun | { readonly doubt: string } | null {
+  if (found.recovery === undefined) return doubts.recovery === undefined ? null : { doubt: doubts.recovery };
+  const files = new Map(Object.entries(found.recovery.files));
   const lines = (files.get(RUN_JOURNAL) ?? '')
     .trimEnd()
     .split('\n')
@@ -85,7 +79,7 @@ export function readRecordedRun({
   if (runId === undefined || !lines.every(isSoundLine)) return { doubt: 'its record is damaged' };
   const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
   const isUnfinished = !has('undone') && (has('undoing') || !has('done'));
-  return { runId, lines, files, isUnfinished, replaces: found.recovery?.replaces ?? [] };
+  return { runId, lines, files, isUnfinished, replaces: found.recovery.replaces };
 }
 
 /** Operators may name the same machines differently. Sentences and paths keep the names with which they were written. */

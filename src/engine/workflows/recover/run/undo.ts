@@ -12,14 +12,14 @@ import { examineUndo } from './examine-undo.ts';
 import type { HostNames } from '../../../sites/named-hosts.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
-import type { RunReport } from '../../../model/run-report.ts';
 import { productNamed } from '../../../products/index.ts';
 import { findDependents } from '../../../operations/restart/dependents.ts';
 import type { HostServer, ServerHints } from '../../../sites/servers/find-server.ts';
 import { refuseStops } from '../../../operations/observe/lost-files.ts';
 import { findServer, undoSettingsChange } from '../../../sites/platforms.ts';
 import type { RunJournal } from './journal.ts';
-import { liftBlocksOn, hostPart } from '../../../operations/rejoin/blocks.ts';
+import { liftBlocksOn } from '../../../operations/rejoin/blocks.ts';
+import { machinesToBlock } from './old-case.ts';
 import { incidentReport, keepReport } from './report.ts';
 import { RunCase } from './run-case.ts';
 import { describeRun, refuseNewerRecord, runIdOf } from './shared-case.ts';
@@ -124,14 +124,6 @@ export function previewRunUndo(journal: RunJournal): RunUndoReport {
     ...(sealed.length > 0 && { sealed }),
     hosts,
   };
-}
-
-function machinesToBlock({ product, oldVoters, blocks }: RunReport): string[] {
-  if (blocks !== undefined) return blocks.map(({ ip }) => ip);
-  // The cases of releases up to 0.5.0 list only the voters.
-  if (oldVoters == null || oldVoters.mayBePods === true) return [];
-  if (productNamed(product).recovery.returningVoters[oldVoters.rebuild].areIgnored) return [];
-  return oldVoters.voters.flatMap(({ addresses }) => addresses.flatMap((address) => hostPart(address) ?? []));
 }
 
 export function movedOnError({ caseDir }: RunUndoReport, next: readonly Command[]): DriftError {

@@ -162,16 +162,6 @@ describe('etcd append target', () => {
     assert.equal(draft.outcome.revision, 1004);
   });
 
-  it('still builds the plan of an earlier version that appends and raises the revision', async () => {
-    const root = make({ log: puts('x'), commit: 4 });
-    const { draft, directory } = await staged(root);
-    const parameters = { ...draft.parameters, bump: { db: 'member/snap/db', revision: 1002 } };
-    for (const file of [SEGMENT, 'member/snap/db']) fs.rmSync(path.join(directory, file));
-    await etcdAppendTarget.build({ dataDir: root, into: directory, parameters });
-    assert.deepEqual(failures(await etcdAppendTarget.check(directory, draft.outcome, parameters)), []);
-    assert.equal(etcdReader.read(directory, {}).report.state?.revision, 1002);
-  });
-
   it('tells what the db goes on listing before 3.6, and removes it from 3.6 on', async () => {
     const listed = { log: puts('x'), commit: 4, dbMembers: ['n1', 'n2', 'n3', 'n4'] as ['n1', 'n2', 'n3', 'n4'] };
     const older = await staged(make(listed));

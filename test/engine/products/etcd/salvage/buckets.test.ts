@@ -174,16 +174,6 @@ describe('the repair of described buckets', () => {
     );
   });
 
-  it('takes no users from the log for a plan of 0.4.0', () => {
-    const facts = factsOf(message(1100, bytesField(1, 'reader'), bytesField(4, btoa('hash'))));
-    const keys = { history: historyOf([]), facts, compacted: 0, isEndProven: true, method: [] };
-    const schema = schemaOf({ auth: auth(false, 2), authUsers: LOST });
-    const found = (['all-stretches', 'one-stretch'] as const).map((logUse) => [
-      ...repairBuckets(schema, keys, [], new Doubts(), logUse).buckets.get('authUsers')!.keys(),
-    ]);
-    assert.deepEqual(found, [['reader'], []]);
-  });
-
   it('says that roles are lost, and whether an administrator is left', () => {
     const lacking = ['root', 'reader'].map(
       (role) => repair({ auth: auth(true), authUsers: users(role), authRoles: LOST }).lacksAdministrator,

@@ -17,7 +17,7 @@ describe('the described entries behind damage', () => {
     const meta = { rows: new Map([['term', boltCounter(1)]]), isWhole: true };
     const schema = { applied: 1, buckets: new Map([['meta', meta]]), compaction: { scheduled: 0, finished: 0 } };
     const base = { label: 'its db', origin: 'newest', schema, keys: { runs: [], gaps: [], torn: [] } } as const;
-    const db = salvageDb(base, { log: logOf([]), supplies: [], others: [], logUse: 'all-stretches' }, doubts);
+    const db = salvageDb(base, { log: logOf([]), supplies: [], others: [] }, doubts);
     db.history.add([rowAt(2, 'a')]);
     if (doubted !== undefined) doubts.name(doubted, 'old');
     const result = applyLaterEntries(db, { ...logWithHoles(requests), lastTerm: 4, isEndKnown: true, copy: null }, 1)!;

@@ -36,13 +36,6 @@ describe('a made Vault member that is recovered into another directory', () => {
       assert.equal(await apply(plan, { into }), 'already-applied');
       assert.deepEqual(await fingerprintTree(source, {}), before);
     });
-
-  it('recognises a result that still has the lock, as earlier versions built it', async () => {
-    const plan = await planFor([lay()]);
-    const into = lay();
-    await apply(plan, { dataDir: into });
-    assert.equal(await apply(plan, { into }), 'already-applied');
-  });
 });
 
 describe('made commands in the log of a restored Vault', () => {

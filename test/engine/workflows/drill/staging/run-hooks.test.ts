@@ -76,6 +76,13 @@ describe('drill: the journal of a running cluster', function () {
     assert.equal(said().length, 2);
   });
 
+  it('refuses a journal that does not name the files of its commands, because one of them may be running', async () => {
+    const journal = new DrillJournal(root, 'hooks');
+    journal.add({ event: 'stop', member: n2, start: say('start'), cwd: root });
+    await assert.rejects(runStartHook(journal, n2), { rule: 'old-release' });
+    journal.close();
+  });
+
   it('knows after a kill what is down and what starts it, also when the stop command is still at work', async () => {
     const killed = new DrillJournal(root, 'hooks');
     killed.noteKeys(keys);

@@ -49,7 +49,7 @@ describe('recover run: a rewind and the runs before it, in a made-up journal', (
     ['no point before any data is replaced', { before: BEFORE }, [], {}, true],
     ['no point afterwards', { before: BEFORE }, REBUILT, {}, false],
     ['a point after a restore without one', undefined, REBUILT, { until: 5 }, true],
-    ['a timeline that an older release has not recorded', undefined, REBUILT, { timeline: 1 }, false],
+    ['a timeline after a restore without one', undefined, REBUILT, { timeline: 1 }, true],
     ['another point after the run is done', { before: BEFORE }, [...REBUILT, { event: 'done' }], { until: 5 }, false],
   ];
   for (const [title, target, later, given, isRefused] of cases)

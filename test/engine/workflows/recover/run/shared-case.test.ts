@@ -34,6 +34,7 @@ function confirmed(runId: string): JournalEntry {
     preview,
     targets: ['root@other'],
     hints,
+    hasIdentity: false,
     running: [],
   } as unknown as JournalEntry;
 }
@@ -56,10 +57,7 @@ describe('the record of a run beside its servers', () => {
     name: 'the record',
     ...(isShared && { isShared }),
     read: async () => files,
-    write: async (name, text, obsolete = []) => {
-      files.set(name, text);
-      for (const each of obsolete) files.delete(each);
-    },
+    write: async (name, text) => void files.set(name, text),
   });
   const records = () => readRecords([place()]);
   const events = (name: string): string[] => new RunJournal(name).lines.map(({ event }) => event);
@@ -178,17 +176,6 @@ describe('the record of a run beside its servers', () => {
       assert.equal((await follow('mine')).directory, 'mine');
       note('other', confirmed('2'), { event: 'done' });
       await assert.rejects(follow('other'), /holds another run than/);
-    });
-
-    it('is read from the files of a07ea5fc, which the next write replaces', async () => {
-      await beginRebuild();
-      files = new Map(
-        ['run.ndjson', 'plan.json'].map((name) => [name, fs.readFileSync(`case-etcd-0/${name}`, 'utf8')]),
-      );
-      workAs('bob');
-      assert.equal((await follow()).directory, 'case-etcd-0');
-      await note('case-etcd-0', { event: 'done' })();
-      assert.deepEqual([...files.keys()], ['recovery.json']);
     });
 
     it('is found by recover status before it has a plan', async () => {
