@@ -1,11 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import os from 'node:os';
 import { RefusedError } from '../errors.ts';
 import { printable } from '../model/control-characters.ts';
 import { tryParseJson } from '../model/is-record.ts';
 import { showMoment } from '../model/measure-words.ts';
-import { orElse } from '../system/or-else.ts';
-import { thisHost } from '../system/this-host.ts';
+import { hasProcessEnded, thisPlace } from '../system/process-end.ts';
 import { lockLost } from './script.ts';
 import type { Holder, HostLock } from './transport.ts';
 
@@ -19,8 +17,7 @@ const CALLER_VARIABLE = 'RAFT_INSPECTOR_LOCK';
 const CALLER = /^[\da-f]{16}$/.exec(process.env[CALLER_VARIABLE] ?? '')?.[0];
 
 export function thisOrigin(): string {
-  const { pidSpace } = thisHost;
-  return `${process.getuid?.()}@${os.hostname()}${pidSpace === undefined ? '' : `/${pidSpace}`}`;
+  return `${process.getuid?.()}@${thisPlace()}`;
 }
 
 export function newHolder(name: string): Holder {
@@ -57,7 +54,7 @@ export function releaseHolder({ call }: Holder): void {
 export function hasEnded(other: Holder): boolean {
   if (other.origin !== thisOrigin()) return false;
   if (other.pid === process.pid) return !openCalls.has(other.call);
-  return orElse(() => !process.kill(other.pid, 0), true);
+  return hasProcessEnded({ pid: other.pid });
 }
 
 export function describeHolder({ name, since }: Holder): string {

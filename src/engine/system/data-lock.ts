@@ -1,16 +1,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../errors.ts';
-import {
-  encodeLockRecord,
-  type HostFacts,
-  type LockRecord,
-  lockStanding,
-  MAX_LOCK_BYTES,
-  parseLockRecord,
-  LOCK_FILE,
-} from './lock-record.ts';
-import { thisHost } from './this-host.ts';
+import { encodeLockRecord, type LockRecord, MAX_LOCK_BYTES, parseLockRecord, LOCK_FILE } from './lock-record.ts';
+import { processStanding } from './process-end.ts';
+import { type HostFacts, thisHost } from './this-host.ts';
 
 /** An exclusive lock on a data directory. LMDB itself would let two processes write to it at once. */
 export class DataLock {
@@ -41,11 +34,11 @@ export class DataLock {
         if (link(own, file)) return new DataLock(file, text);
         const holder = readLock(file);
         if (holder === null) continue; // gone meanwhile
-        const standing = holder.record === null ? 'stale' : lockStanding(holder.record, facts);
-        if (standing !== 'stale') throw inUse(dataDir, file, holder.record, standing);
+        const standing = holder.record === null ? 'ended' : processStanding(holder.record, facts);
+        if (standing !== 'ended') throw inUse(dataDir, file, holder.record, standing);
         setAside(file, holder.text, dataDir);
       }
-      throw inUse(dataDir, file, null, 'held');
+      throw inUse(dataDir, file, null, 'running');
     } finally {
       fs.rmSync(own, { force: true });
     }
@@ -72,7 +65,7 @@ function setAside(file: string, text: string, dataDir: string): void {
   if (readLock(aside)?.text !== text) {
     link(aside, file);
     fs.rmSync(aside);
-    throw inUse(dataDir, file, readLock(file)?.record ?? null, 'held');
+    throw inUse(dataDir, file, readLock(file)?.record ?? null, 'running');
   }
   fs.rmSync(aside);
 }
@@ -119,7 +112,12 @@ function parseOrNull(bytes: Uint8Array): LockRecord | null {
   }
 }
 
-function inUse(dataDir: string, file: string, record: LockRecord | null, standing: 'held' | 'elsewhere'): RefusedError {
+function inUse(
+  dataDir: string,
+  file: string,
+  record: LockRecord | null,
+  standing: 'running' | 'elsewhere',
+): RefusedError {
   const who = record === null ? 'another process' : `process ${record.pid} on ${record.host} since ${record.since}`;
   const hint =
     standing === 'elsewhere'

@@ -44,27 +44,4 @@ export function parseLockRecord(bytes: Uint8Array): LockRecord {
   }
 }
 
-/** Facts about this host and its processes. */
-export interface HostFacts {
-  readonly host: string;
-  readonly bootId: string;
-  /** Set in a container, whose process ids mean nothing to others that share its host name. */
-  readonly pidSpace?: string | undefined;
-  /** Start of a running process in clock ticks; 0 where unknown; null when no such process runs. */
-  startTicksOf(pid: number): number | null;
-}
-
-/**
- * Returns `held` if the lock's process is running, `stale` if it has certainly ended, and `elsewhere` if another host
- * wrote the lock, so that this one cannot tell.
- */
-export function lockStanding(record: LockRecord, facts: HostFacts): 'held' | 'stale' | 'elsewhere' {
-  // Containers on one machine share the boot id but not the host name, and their process ids mean nothing here.
-  if (record.host !== facts.host) return 'elsewhere';
-  if (record.bootId !== '' && facts.bootId !== '' && record.bootId !== facts.bootId) return 'stale';
-  const ticks = facts.startTicksOf(record.pid);
-  if (ticks === null) return 'stale';
-  return record.startTicks !== 0 && ticks !== 0 && ticks !== record.startTicks ? 'stale' : 'held';
-}
-
 export const LOCK_FILE = 'LOCK';

@@ -8,10 +8,13 @@ import { commandText } from '../../model/command.ts';
 import { type RecoveryPlan, shortPlanId } from '../../model/plan.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
 import { orElse } from '../../system/or-else.ts';
+import { hasProcessEnded, thisPlaceDigest } from '../../system/process-end.ts';
 import { removeAtEnd, removeNow } from '../../system/remove-at-end.ts';
 
-/** No command looks for data in a directory with such a name. The pid of its owner follows. */
+/** No command looks for data in a directory with such a name. The pid and the place of its owner follow. */
 const PARTIAL_PREFIX = `${WORK_DIRECTORY}-partial-`;
+/** Names without a place are taken to be from this one. */
+const OWNER = /^(\d+)-(?:([\da-f]{6})-)?/;
 
 const copies = new Map<string, PartialCopy>();
 let isWatchingSignals = false;
@@ -36,9 +39,10 @@ export function partialCopyOf(data: HostData, caseDir: string, part: DiskRequest
 
 /** Makes a private directory in the case, which is removed when this process ends. */
 export function newPlaceForCopy(caseDir: string): string {
-  for (const directory of findAbandoned(caseDir)) fs.rmSync(directory, { recursive: true, force: true });
+  for (const { directory, isHere } of findAbandoned(caseDir))
+    if (isHere) fs.rmSync(directory, { recursive: true, force: true });
   if (!isWatchingSignals) removeAtSignals();
-  const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-`));
+  const root = fs.mkdtempSync(path.resolve(caseDir, `${PARTIAL_PREFIX}${process.pid}-${thisPlaceDigest()}-`));
   removeAtEnd(root);
   return root;
 }
@@ -65,17 +69,17 @@ function removeAtSignals(): void {
     });
 }
 
-/** The partial copies in a case that were left behind, as by a power failure. */
-export function findAbandoned(caseDir: string): string[] {
+/**
+ * The partial copies in a case that were left behind, as by a power failure. Those of another machine or container are
+ * listed too, but may still be in use.
+ */
+export function findAbandoned(caseDir: string): { directory: string; isHere: boolean }[] {
+  const here = thisPlaceDigest();
   return orElse(() => fs.readdirSync(caseDir), [])
-    .filter((name) => name.startsWith(PARTIAL_PREFIX) && !isAlive(parseInt(name.slice(PARTIAL_PREFIX.length), 10)))
-    .map((name) => path.join(caseDir, name));
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    return pid > 0 && process.kill(pid, 0);
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EPERM';
-  }
+    .filter((name) => name.startsWith(PARTIAL_PREFIX))
+    .flatMap((name) => {
+      const [, pid, place = here] = OWNER.exec(name.slice(PARTIAL_PREFIX.length)) ?? [];
+      const isHere = place === here;
+      return isHere && !hasProcessEnded({ pid: Number(pid) }) ? [] : [{ directory: path.join(caseDir, name), isHere }];
+    });
 }

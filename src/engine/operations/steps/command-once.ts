@@ -2,7 +2,7 @@ import { once as nextEvent } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
-import { thisHost } from '../../system/this-host.ts';
+import { hasProcessEnded } from '../../system/process-end.ts';
 import { orElse } from '../../system/or-else.ts';
 import { OUTCOME_VARIABLE, readOutcome } from '../../system/outcome-file.ts';
 import { startDetached } from '../../system/process.ts';
@@ -96,8 +96,7 @@ export function readCommandState(file: string): CommandState {
   const [process = ''] = linesIn(file);
   if (process === '') return { state: 'none' };
   const [pid = '', began = ''] = process.split(' ');
-  const ticks = thisHost.startTicksOf(Number(pid));
-  const isAlive = ticks !== null && (began === '' || ticks === 0 || ticks === Number(began));
+  const isAlive = !hasProcessEnded({ pid: Number(pid), startTicks: Number(began) || 0 });
   const [, code = ''] = linesIn(file); // Read again, because the code is written just before the process exits.
   if (/^\d+$/.test(code)) return { state: 'ended', code: Number(code) };
   return isAlive ? { state: 'running', pid } : { state: 'cut-off' };

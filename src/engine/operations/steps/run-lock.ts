@@ -3,7 +3,7 @@ import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { DataLock } from '../../system/data-lock.ts';
 import { LOCK_FILE } from '../../system/lock-record.ts';
-import { thisHost } from '../../system/this-host.ts';
+import { hasProcessEnded } from '../../system/process-end.ts';
 
 /** The refusal that a second run gets. The holder of the lock is added to its reason. */
 export type InUse = Pick<RefusedError, 'rule' | 'reason' | 'hint'>;
@@ -24,7 +24,7 @@ export function lockRunDirectory(directory: string, inUse: InUse): DataLock {
 function removeOrphans(directory: string): void {
   for (const name of fs.readdirSync(directory)) {
     const pid = new RegExp(`^${LOCK_FILE}(?:\\.stale)?\\.(\\d+)$`).exec(name)?.[1];
-    if (pid !== undefined && thisHost.startTicksOf(Number(pid)) === null)
+    if (pid !== undefined && hasProcessEnded({ pid: Number(pid) }))
       fs.rmSync(path.join(directory, name), { force: true });
   }
 }

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { RefusedError, UnreadableError, UsageError } from '../../errors.ts';
-import { thisHost } from '../../system/this-host.ts';
+import { hasProcessEnded } from '../../system/process-end.ts';
 import { commandText, placeholder } from '../../model/command.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import type { LabStatus } from './orders.ts';
@@ -173,9 +173,7 @@ export function requireSupervisor(dir: string, lab: LabFile): NonNullable<LabFil
 }
 
 function isRunning(lab: LabFile): lab is LabFile & { supervisor: NonNullable<LabFile['supervisor']> } {
-  if (lab.supervisor === null) return false;
-  const ticks = thisHost.startTicksOf(lab.supervisor.pid);
-  return ticks !== null && (ticks === 0 || lab.supervisor.startTicks === 0 || ticks === lab.supervisor.startTicks);
+  return lab.supervisor !== null && !hasProcessEnded(lab.supervisor);
 }
 
 /** Like `readLab`, but does not check that the lab is running. */
@@ -200,7 +198,7 @@ export function labConnection(dir: string, lab: LabFile): LabConnection {
 
 /** Whether a process with this pid is running. A zombie does not count. */
 export function isAlive(pid: number): boolean {
-  return thisHost.startTicksOf(pid) !== null;
+  return !hasProcessEnded({ pid });
 }
 
 function parseJson(file: string, text: string): unknown {

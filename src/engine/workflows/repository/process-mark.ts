@@ -1,6 +1,7 @@
-// Recognises a process of this machine that has ended.
+// How a lease, an attempt or a scratch directory names its process.
 import { z } from 'zod';
-import { readProcFile, tryReadLink } from '../../system/proc.ts';
+import { hasProcessEnded } from '../../system/process-end.ts';
+import { thisHost } from '../../system/this-host.ts';
 
 export const PROCESS_MARK = z.object({
   pid: z.int(),
@@ -10,18 +11,12 @@ export const PROCESS_MARK = z.object({
 
 type ProcessMark = z.output<typeof PROCESS_MARK>;
 
-let ownPidSpace: string | null | undefined;
-
 export function markThisProcess(): ProcessMark {
-  if (ownPidSpace === undefined) {
-    const [boot, namespace] = [readProcFile('/proc/sys/kernel/random/boot_id'), tryReadLink('/proc/self/ns/pid')];
-    ownPidSpace = boot === null || namespace === null ? null : `${boot.trim()} ${namespace}`;
-  }
-  return { pid: process.pid, pidSpace: ownPidSpace };
+  const { bootId, pidSpace } = thisHost;
+  return { pid: process.pid, pidSpace: bootId === '' || pidSpace === undefined ? null : `${bootId} pid:[${pidSpace}]` };
 }
 
 /** False if that cannot be seen from here. */
 export function isGone({ pid, pidSpace }: ProcessMark): boolean {
-  if (pidSpace === null || pidSpace !== markThisProcess().pidSpace || pid === process.pid) return false;
-  return !readProcFile('/proc', String(pid), 'cmdline');
+  return pidSpace !== null && pidSpace === markThisProcess().pidSpace && hasProcessEnded({ pid });
 }

@@ -3,15 +3,10 @@ import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../../../../src/engine/errors.ts';
-import {
-  encodeLockRecord,
-  type HostFacts,
-  type LockRecord,
-  parseLockRecord,
-} from '../../../../src/engine/system/lock-record.ts';
+import { encodeLockRecord, type LockRecord, parseLockRecord } from '../../../../src/engine/system/lock-record.ts';
 import { keepBallast } from '../../../../src/engine/raft/node/environment.ts';
 import { DataLock } from '../../../../src/engine/system/data-lock.ts';
-import { thisHost } from '../../../../src/engine/system/this-host.ts';
+import { type HostFacts, thisHost } from '../../../../src/engine/system/this-host.ts';
 import { LineLog } from '../../../../src/engine/raft/node/line-log.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 

@@ -11,9 +11,9 @@ import { readLog, type LogReading } from './log-reading.ts';
 import { readSnapshots, snapshotFindings, type Lineage, type MemberSnapshot } from './snapshot-directory.ts';
 import { type MemberState, readState } from './state.ts';
 import type { StoredRecords } from './stored-records.ts';
-import { lockStanding, MAX_LOCK_BYTES, parseLockRecord, type LockRecord } from '../../../system/lock-record.ts';
+import { MAX_LOCK_BYTES, parseLockRecord, type LockRecord } from '../../../system/lock-record.ts';
 import { FileSource, toInode, readFileStart } from '../../../system/file-source.ts';
-import { thisHost } from '../../../system/this-host.ts';
+import { processStanding } from '../../../system/process-end.ts';
 import { orElse } from '../../../system/or-else.ts';
 
 /** Everything that was read from one member. `log` is null if its environment is unusable. */
@@ -101,8 +101,8 @@ function openLog(
 function runningOn(directory: NativeDir): { running: HeldLock | null; findings: Finding[] } {
   const { root, log, lock } = directory;
   const record = lock === null ? null : readLock(root, lock);
-  const standing = record === null ? null : lockStanding(record, thisHost);
-  if (record !== null && standing === 'held') return { running: { pid: record.pid }, findings: [] };
+  const standing = record === null ? null : processStanding(record);
+  if (record !== null && standing === 'running') return { running: { pid: record.pid }, findings: [] };
   const held = heldLock(
     [log, log.replace(/data\.mdb$/, 'lock.mdb')].flatMap((name) => readInodes(path.join(root, name))),
   );

@@ -17,7 +17,7 @@ export function describeStoredValues(caseDir: string): { sentence: string; remov
   const places = orElse(() => REAL_FILES.list(caseDir), [])
     .filter((name) => isData(name))
     .map((name) => path.join(caseDir, name))
-    .concat(findAbandoned(caseDir))
+    .concat(findAbandoned(caseDir).map(({ directory }) => directory))
     .map((directory) => ({ directory, files: orElse(() => listFiles(directory), []) }))
     .filter(({ files }) => files.length > 0);
   if (places.length === 0) return null;
