@@ -37,10 +37,10 @@ describe('the password for sudo', () => {
       ['\n', /is empty/],
       ['#!/bin/sh\necho hunter2\n', /more than one line/],
       ['hunter2\rx', /more than one line/],
-      ['hunter2\0x', /NUL/],
+      ['hunter2\0x', /is not UTF-8 text$/m],
       ['hunter2'.repeat(40), /longer than 255 bytes/],
       [Buffer.from('hunter2ü', 'latin1'), /is not UTF-8 text$/m],
-      [Buffer.from('\ufeffhunter2', 'utf16le'), /UTF-16/],
+      [Buffer.from('\ufeffhunter2', 'utf16le'), /is not UTF-8 text$/m],
     ] as const;
     for (const [content, message] of cases) {
       const { code, stderr } = runCli(['version', '--sudo-password-file', fileWith(content)]);

@@ -36,7 +36,7 @@ describe('files as people write them', () => {
 
   it('reads an indented PEM file with carriage returns, and names DER', () => {
     assert.equal(readPem(wrote('a.pem', '  -----BEGIN X-----\r  AA\r')), '-----BEGIN X-----\nAA\n');
-    assert.throws(() => readPem(wrote('a.der', Buffer.of(0x30, 0x82, 1, 0xa0, 0x30))), /is binary \(DER/);
+    assert.throws(() => readPem(wrote('a.der', Buffer.of(0x30, 0x82, 1, 0xa0, 0x30))), { hint: /binary \(DER/ });
   });
 
   it('passes on the output of a step once, in pieces, with its characters whole', async () => {

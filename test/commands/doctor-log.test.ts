@@ -22,7 +22,7 @@ const FORMS: Record<string, (line: string) => string | Buffer> = {
   "Docker's log file": (line) => JSON.stringify({ log: `${line}\n`, stream: 'stderr' }),
   'kubectl logs --prefix --timestamps': (line) => `[pod/etcd-2/etcd] 2026-12-01T03:00:00.1Z ${line}\n`,
   'CRLF and colours': (line) => `${coloured(line)}\r\n`,
-  'UTF-16 from PowerShell': (line) => Buffer.from(`\ufeff${line}\r\n`, 'utf16le'),
+  'a byte order mark and Latin-1': (line) => Buffer.concat([Buffer.from(`\ufeff${line}\r\nZ`), Buffer.of(0xfc)]),
 };
 
 describe('doctor --log', () => {
@@ -133,9 +133,19 @@ describe('doctor --log', () => {
     const records = [...Array.from({ length: 500 }, () => calm), { level: 'fatal', msg: 'walpb: crc mismatch' }];
     const array = JSON.stringify(records);
     const spaced = `\ufeff [ ${records.map((record) => JSON.stringify(record)).join(', ')} ]\r\n`;
-    for (const content of [array, spaced, Buffer.from(spaced, 'utf16le'), array.slice(0, -1)]) {
+    for (const content of [array, spaced, array.slice(0, -1)]) {
       const { lines, skipped, diagnosis } = await explain(content);
       assert.deepEqual([lines, skipped, diagnosis?.evidence], [501, undefined, ['line 501: walpb: crc mismatch']]);
+    }
+  });
+
+  it('gives no good news about a log that is not text', () => {
+    const wide = Buffer.from('\ufeffstarting\r\n', 'utf16le');
+    for (const bytes of [wide, Buffer.from(wide).swap16(), Buffer.concat([Buffer.from('a\n'.repeat(99)), wide])]) {
+      fs.writeFileSync(file, bytes);
+      const { code, stdout } = runCli(['doctor', '--log', file]);
+      assert.equal(code, 11);
+      assert.match(stdout, /^UNVERIFIED[^]*not UTF-8 text/);
     }
   });
 

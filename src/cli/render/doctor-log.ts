@@ -14,20 +14,21 @@ const MAX_FURTHER_CAUSES = 3;
 const WHOLE_LINES = 'Save the log with journalctl --no-pager, or with systemctl status --full';
 const SHORTER_LINES =
   'Save the log with one record on each line. If it has that form already, read the long lines yourself';
+const AS_TEXT = 'Save the log as UTF-8. If it is that already, a crash may have destroyed the records there';
 
 /** The answer of `doctor --log`. */
 export function logAnswer(report: LogReport, next: readonly Command[]): Answer<LogReport> {
   const { diagnosis, cutLines } = report;
-  const skipped = report.skipped === undefined ? null : describeSkipped(report.skipped);
+  const gaps = listGaps(report);
   const cut = `a pager has cut ${counted(cutLines, 'line')}, so their errors may be missing`;
   return {
     data: report,
     findings: [
       ...(diagnosis === null ? [] : [finding('doctor-log', 'error', diagnosis.summary, { fix: diagnosis.repair })]),
       ...(cutLines === 0 ? [] : [finding('doctor-log-cut', 'info', cut, { fix: WHOLE_LINES })]),
-      ...(skipped === null ? [] : [finding('doctor-log-skipped', 'warn', skipped, { fix: SHORTER_LINES })]),
+      ...gaps.map(({ rule, message, fix }) => finding(rule, 'warn', message, { fix })),
     ],
-    exits: skipped === null ? [] : [EXIT.unverifiable],
+    exits: gaps.length === 0 ? [] : [EXIT.unverifiable],
     next,
     *screen(style) {
       yield* verdictLines(report, style);
@@ -41,9 +42,21 @@ export function logAnswer(report: LogReport, next: readonly Command[]): Answer<L
       yield* errorLines(report, style);
       for (const note of report.notes ?? []) yield* ['', ...hang(style, '  ', note)];
       if (cutLines > 0) yield* ['', ...hang(style, '  ', `Note: ${cut}. ${WHOLE_LINES}.`)];
-      if (skipped !== null) yield* ['', ...hang(style, '  ', `Warning: ${skipped}. ${SHORTER_LINES}.`)];
+      for (const { message, fix } of gaps) yield* ['', ...hang(style, '  ', `Warning: ${message}. ${fix}.`)];
     },
   };
+}
+
+/** The parts of the log that could not be read. */
+function listGaps({ skipped, binaryLines }: LogReport): { rule: string; message: string; fix: string }[] {
+  const gaps = [];
+  if (skipped !== undefined)
+    gaps.push({ rule: 'doctor-log-skipped', message: describeSkipped(skipped), fix: SHORTER_LINES });
+  if (binaryLines !== undefined) {
+    const message = `${counted(binaryLines, 'line is', 'lines are')} not UTF-8 text`;
+    gaps.push({ rule: 'doctor-log-binary', message, fix: AS_TEXT });
+  }
+  return gaps;
 }
 
 function describeSkipped({ lines, bytes, firstLine }: SkippedText): string {
@@ -51,14 +64,15 @@ function describeSkipped({ lines, bytes, firstLine }: SkippedText): string {
   return `only ${MAX_LINE_BYTES / 1024} KiB of a line are read, which left out ${counted(bytes, 'byte')} of ${where}`;
 }
 
-function* verdictLines({ diagnosis, conditions, fork, kind, lines, skipped }: LogReport, style: Style): Lines {
+function* verdictLines(report: LogReport, style: Style): Lines {
+  const { diagnosis, conditions, fork, kind, lines } = report;
   const context = [fork ?? kind ?? [], counted(lines, 'line')].flat().join('  ');
   if (diagnosis !== null) {
     const open = conditions.filter(({ isOpen }) => isOpen);
     yield* head(style, 'UNHEALTHY', counted(open.length, 'open condition'), context);
     return;
   }
-  if (skipped !== undefined) {
+  if (listGaps(report).length > 0) {
     yield* head(style, 'UNVERIFIED', 'a part of this log was not read', context);
     return;
   }

@@ -5,7 +5,7 @@ import { HIDDEN } from '../../engine/model/secrets.ts';
 import { shellQuote } from '../../engine/model/shell-quote.ts';
 import type { SudoPassword } from '../../engine/sites/sudo-password.ts';
 import { orElse } from '../../engine/system/or-else.ts';
-import { NotTextError, readCredentialFile } from '../../engine/system/text-file.ts';
+import { readCredentialFile } from '../../engine/system/text-file.ts';
 import { showWarning } from '../frame/output-options.ts';
 
 const MAX_FILE_BYTES = 4096;
@@ -62,7 +62,7 @@ export class PasswordFile {
   }
 
   private readAgain(): SudoPassword {
-    const text = this.readText().replace(/[\r\n]+$/, '');
+    const text = readCredentialFile(this.path, MAX_FILE_BYTES).replace(/[\r\n]+$/, '');
     const flaw = findPasswordFlaw(text);
     if (flaw !== null) throw new UnreadableError(this.path, `the password for sudo ${flaw}`, ONE_LINE);
     const stat = fs.statSync(this.path);
@@ -71,14 +71,5 @@ export class PasswordFile {
       edition: stat.isFile() ? String(stat.mtimeMs) : '',
       remedy: `Check the password in ${this.path}. It is tried only once, so that the account is not locked`,
     };
-  }
-
-  private readText(): string {
-    try {
-      return readCredentialFile(this.path, MAX_FILE_BYTES);
-    } catch (error) {
-      if (!(error instanceof NotTextError)) throw error;
-      throw new UnreadableError(this.path, 'is not UTF-8 text', 'Save it as UTF-8');
-    }
   }
 }

@@ -2,7 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UnreadableError } from '../errors.ts';
 import { isNotData } from './not-data.ts';
-import { headText, openProblem } from './text-file.ts';
+import { openProblem } from './text-file.ts';
 import { type PartialFile, partialOf } from './partial-file.ts';
 import { noteDenied } from './permission.ts';
 import { orElse } from './or-else.ts';
@@ -171,7 +171,7 @@ function tryStat(file: string): fs.Stats | null {
 
 /** Returns the first bytes of a regular file as text, to detect its type. It is empty if the file cannot be read. */
 export function readHead(file: string, bytes: number): string {
-  return orElse(() => headText(readFileStart(file, bytes)), '');
+  return orElse(() => new TextDecoder().decode(readFileStart(file, bytes)), '');
 }
 
 /** Reads at most `maxBytes` from the start of a file. @param name The file's name in errors. */

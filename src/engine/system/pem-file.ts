@@ -23,13 +23,11 @@ function readText(file: string): string {
   try {
     return readCredentialFile(file, MAX_BYTES);
   } catch (cause) {
-    if (!(cause instanceof NotTextError) || !cause.isDer) throw cause;
-    throw new UnreadableError(
+    if (!(cause instanceof NotTextError)) throw cause;
+    throw new NotTextError(
       file,
-      'is binary (DER or PKCS #12), not a PEM file',
-      `Convert it: openssl x509 -inform DER -in ${shellQuote(file)} -out <new file>. For a key, use openssl pkey in ` +
-        'the same way, and for a bundle openssl pkcs12',
-      { cause },
+      `Save it as UTF-8. If it is binary (DER), convert it: openssl x509 -inform DER -in ${shellQuote(file)} -out ` +
+        '<new file>. For a key, use openssl pkey in the same way, and for a bundle openssl pkcs12',
     );
   }
 }

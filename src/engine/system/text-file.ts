@@ -1,7 +1,8 @@
 import fs from 'node:fs';
-import { isUtf8 } from 'node:buffer';
 import { UnreachableError, UnreadableError } from '../errors.ts';
+import { STRICT_UTF8 } from '../model/json-fields.ts';
 import { HIDDEN, looksLikeSecret } from '../model/secrets.ts';
+import { orElse } from './or-else.ts';
 import { isDenied, permissionError } from './permission.ts';
 import { isTimeUp } from './time-limit.ts';
 import { waitUntilSync } from './wait.ts';
@@ -10,20 +11,22 @@ import { waitUntilSync } from './wait.ts';
 const SILENCE_MS = 10_000;
 const CHUNK_BYTES = 64 * 1024;
 
-/** The message of this error quotes a byte of the file, so do not show it if the file is a secret. */
+/** It quotes nothing of the file, which may be a secret. */
 export class NotTextError extends UnreadableError {
-  /** Whether the file begins like a binary certificate or key. */
-  isDer = false;
+  constructor(file: string, hint = 'Check that it is the right file, and save it as UTF-8') {
+    super(file, 'is not UTF-8 text', hint);
+  }
 }
 
 /**
- * Reads a text file that a person wrote or saved, such as a configuration, a certificate or a plan. It holds at most
- * `maxBytes` in memory, whatever size the file reports, and removes a byte order mark. Any encoding other than UTF-8 is
- * refused instead of being misread. A pipe (`<(...)`, `/dev/stdin`) is read like a file.
- * @throws {UnreadableError} If the file is missing, not permitted, a device, too large, or not UTF-8.
+ * Reads one of the tool's own files, such as a profile, a certificate or a plan, without its byte order mark.
+ * @throws {UnreadableError} As `readSmallFile` does, and if the file is not UTF-8 text.
  */
 export function readTextFile(file: string, maxBytes: number, shown = file): string {
-  return decodeText(readBounded(file, maxBytes, shown), shown);
+  const bytes = readSmallFile(file, maxBytes, shown);
+  const text = orElse(() => STRICT_UTF8.decode(bytes), null);
+  if (text === null || text.includes('\0')) throw new NotTextError(shown);
+  return text;
 }
 
 const piped = new Map<string, string>();
@@ -56,70 +59,11 @@ function misplacedSecret(): UnreadableError {
   );
 }
 
-/** The same as `readTextFile`, but a byte order mark is kept, for a file whose program does not skip it. */
-export function readTextFileWithMark(file: string, maxBytes: number): string {
-  const bytes = readBounded(file, maxBytes, file);
-  return (bytes.toString('utf8', 0, 3) === '\ufeff' ? '\ufeff' : '') + decodeText(bytes, file);
-}
-
-/** @throws {UnreadableError} If the bytes are not UTF-8. The message names the likely encoding. */
-function decodeText(bytes: Buffer, shown: string): string {
-  const [first, second] = bytes;
-  if ((first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff) || hasUtf16Zeros(bytes))
-    throw new UnreadableError(
-      shown,
-      'is UTF-16 text, as Windows PowerShell writes it, not UTF-8',
-      'Save it as UTF-8, or convert it: iconv -f UTF-16 -t UTF-8',
-    );
-  if (!isUtf8(bytes)) throw notUtf8(bytes, shown);
-  const text = bytes.toString('utf8');
-  return text.startsWith('\ufeff') ? text.slice(1) : text;
-}
-
 /**
- * Decodes the first bytes of a file to detect its type, and never throws. It also decodes UTF-16, so that such a file
- * is recognised and then refused for its encoding.
+ * Holds at most `maxBytes` in memory, whatever size the file reports. A pipe (`<(...)`, `/dev/stdin`) is read like a file.
+ * @throws {UnreadableError} If the file is missing, not permitted, a device, or too large.
  */
-export function headText(bytes: Buffer): string {
-  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return bytes.toString(isUtf16 ? 'utf16le' : 'utf8').replace(/^\ufeff/, '');
-}
-
-/** Detects UTF-16 without a byte order mark, where every other byte of ASCII text is zero. */
-function hasUtf16Zeros(bytes: Buffer): boolean {
-  return bytes.length >= 4 && ((bytes[0] === 0 && bytes[2] === 0) || (bytes[1] === 0 && bytes[3] === 0));
-}
-
-function notUtf8(bytes: Buffer, shown: string): UnreadableError {
-  const at = firstInvalid(bytes);
-  const line = bytes.subarray(0, at).filter((byte) => byte === 0x0a).length + 1;
-  const byte = bytes[at] ?? 0;
-  // Text in another encoding has no zero bytes.
-  const isBinary = bytes.subarray(0, CHUNK_BYTES).includes(0);
-  const likely = !isBinary && byte >= 0xa0 ? ` (in Windows-1252 it is ${String.fromCharCode(byte)})` : '';
-  const error = new NotTextError(
-    shown,
-    `line ${line}, byte ${at}: 0x${byte.toString(16).padStart(2, '0')} is not UTF-8${likely}`,
-    isBinary
-      ? 'This is a binary file, and a text file was expected: check that it is the right one'
-      : 'Save it as UTF-8; if it was written on Windows: iconv -f WINDOWS-1252 -t UTF-8',
-  );
-  error.isDer = bytes[0] === 0x30;
-  return error;
-}
-
-/** Returns the offset of the first byte that is not part of a UTF-8 character. */
-function firstInvalid(bytes: Buffer): number {
-  for (let at = 0; at < bytes.length;) {
-    const byte = bytes[at] ?? 0;
-    const length = byte < 0x80 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;
-    if (length > 1 && !isUtf8(bytes.subarray(at, at + length))) return at;
-    at += length;
-  }
-  return 0;
-}
-
-function readBounded(file: string, maxBytes: number, shown: string): Buffer {
+export function readSmallFile(file: string, maxBytes: number, shown = file): Buffer {
   let fd: number;
   try {
     // Without O_NONBLOCK, opening a FIFO that has no writer would hang.

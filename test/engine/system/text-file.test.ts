@@ -30,12 +30,10 @@ describe('files that people wrote', () => {
     assert.equal(readTextFile(wrote(''), 100), '');
   });
 
-  it('in another encoding are refused by its name and the line', () => {
-    refused(wrote(Buffer.from('\ufefftitle: x\n', 'utf16le')), /UTF-16/);
-    refused(wrote(Buffer.from('\ufefftitle: x\n', 'utf16le').swap16()), /UTF-16/);
-    refused(wrote(Buffer.from('title: x\n', 'utf16le')), /UTF-16/);
-    refused(wrote(Buffer.from('a: 1\nb: é ok\nsite: Zürich\n', 'latin1')), /line 2, byte 8: 0xe9 is not UTF-8.*é/);
-    refused(wrote(Buffer.concat([Buffer.from('ü\n'), Buffer.from([0x93])])), /line 2, byte 3: 0x93/);
+  it('get one message if they are not UTF-8', () => {
+    const wide = Buffer.from('\ufefftitle: x\n', 'utf16le');
+    for (const bytes of [wide, Buffer.from(wide).swap16(), wide.subarray(2), Buffer.from('a: Zürich\n', 'latin1')])
+      refused(wrote(bytes), /\/file: is not UTF-8 text$/);
   });
 
   it('are read up to a limit, whatever their size is said to be', () => {

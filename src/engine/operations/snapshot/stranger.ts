@@ -68,10 +68,7 @@ export function isText(head: Buffer): boolean {
 
 /** Decodes the bytes as text, or returns null if they are binary. An incomplete last character is ignored. */
 function decodeText(head: Buffer): string | null {
-  const text = head
-    .toString('utf8')
-    .replace(/\ufffd+$/, '')
-    .replace(/^\ufeff/, '');
+  const text = new TextDecoder().decode(head, { stream: true });
   // oxlint-disable-next-line no-control-regex -- text has none of these
   return text.trim() === '' || /[\u0000-\u0008\u000e-\u001a\u001c-\u001f\ufffd]/.test(text) ? null : text;
 }

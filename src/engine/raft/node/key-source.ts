@@ -35,7 +35,7 @@ function readKeyFile(file: string): string {
         'the key file cannot be read, and its name looks like a key',
         'Put the key into a file, and name that file',
       );
-    if (cause instanceof NotTextError) throw new UsageError(`${file} is not UTF-8 text`, MAKE_ONE);
+    if (cause instanceof NotTextError) throw new UsageError(cause.message, `Save it as UTF-8. ${MAKE_ONE}`);
     throw new UsageError(cause.message, cause.hint, { cause, next: cause.next });
   }
 }

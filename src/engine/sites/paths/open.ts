@@ -191,7 +191,8 @@ async function open(
   // The name counts too, so that an archive with a damaged beginning is reported as such.
   if (isArchive(place.path) || (place.kind === 'archive' && isFile(place.path)))
     return openArchive(place.path, place.path, read);
-  if (isFile(place.path) && looksLikeEvidence(place.path)) return openEvidence(place.path, place.path);
+  if (isFile(place.path) && (place.path.endsWith('.evidence.json') || looksLikeEvidence(place.path)))
+    return openEvidence(place.path, place.path);
   return readMember(place.path, place.path, read);
 }
 

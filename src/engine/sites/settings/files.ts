@@ -4,7 +4,7 @@ import path from 'node:path';
 import { isDirectory, isFile, listDirectory } from '../../system/file-source.ts';
 import { orElse } from '../../system/or-else.ts';
 import { readPermitted } from '../../system/permission.ts';
-import { readTextFile, readTextFileWithMark } from '../../system/text-file.ts';
+import { readSmallFile } from '../../system/text-file.ts';
 
 export const MAX_CONFIGURATION_BYTES = 1024 ** 2;
 
@@ -14,7 +14,7 @@ export interface ServerFiles {
   readonly mayBeCopies: boolean;
   /** Null if nothing is there. */
   kind(file: string): 'file' | 'directory' | 'other' | null;
-  /** @throws {UnreadableError} */
+  /** Bytes that are not UTF-8, as in an old comment, become U+FFFD. @throws {UnreadableError} */
   read(file: string): string;
   /** The same, but a byte order mark is kept. */
   readWithMark(file: string): string;
@@ -34,8 +34,8 @@ export interface ServerFiles {
 export const LOCAL_FILES: ServerFiles = {
   mayBeCopies: true,
   kind: (file) => (isFile(file) ? 'file' : isDirectory(file) ? 'directory' : exists(file) ? 'other' : null),
-  read: (file) => readPermitted(() => readTextFile(file, MAX_CONFIGURATION_BYTES)),
-  readWithMark: (file) => readPermitted(() => readTextFileWithMark(file, MAX_CONFIGURATION_BYTES)),
+  read: (file) => new TextDecoder().decode(readLocalBytes(file)),
+  readWithMark: (file) => readLocalBytes(file).toString(),
   list: (directory) => listDirectory(directory),
   realPath: (file) => orElse(() => fs.realpathSync(file), file),
   foreignRoot(file) {
@@ -46,6 +46,10 @@ export const LOCAL_FILES: ServerFiles = {
   hostName: () => os.hostname(),
   kernelRelease: () => os.release(),
 };
+
+export function readLocalBytes(file: string): Buffer {
+  return readPermitted(() => readSmallFile(file, MAX_CONFIGURATION_BYTES));
+}
 
 /** Does not follow links, because an absolute link in another root points to the wrong place. */
 function exists(file: string): boolean {

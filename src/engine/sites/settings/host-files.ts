@@ -96,7 +96,7 @@ export class HostFiles implements ServerFiles {
   }
 
   read(file: string): string {
-    return this.readWithMark(file).replace(/^\ufeff/, '');
+    return new TextDecoder().decode(this.readBytes(file));
   }
 
   readWithMark(file: string): string {

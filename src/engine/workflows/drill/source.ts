@@ -4,7 +4,7 @@ import { findObjectStoreScheme } from '../../model/repository-location.ts';
 import { type DrillFile, drillSchema, parseDrill } from './drill-file.ts';
 import { MAX_RECORD_BYTES } from './history.ts';
 import { scenarioNamed, refuseEngine } from './scenarios/index.ts';
-import { readTextFile } from '../../system/text-file.ts';
+import { NotTextError, readTextFile } from '../../system/text-file.ts';
 import { commandText, placeholder } from '../../model/command.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import type { ClusterKind } from '../../live/cluster.ts';
@@ -62,9 +62,8 @@ function readDrill(file: string): string {
     text = readTextFile(file, MAX_RECORD_BYTES);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
-    throw new UsageError(error.message, `Name a scenario or a drill file. List them: ${commandText('drill init')}`, {
-      cause: error,
-    });
+    const hint = `Name a scenario or a drill file. List them: ${commandText('drill init')}`;
+    throw new UsageError(error.message, error instanceof NotTextError ? error.hint : hint, { cause: error });
   }
   return file.endsWith('.json') ? (recordedDrill(text) ?? text) : text;
 }

@@ -346,6 +346,43 @@ describe('changeSettings', () => {
       assert.deepEqual(await undoSettingsChange(server, 'c-1'), []);
     });
 
+  // Each file gets comments that are partly UTF-8, and a byte order mark and CRLF unless a shell reads it.
+  for (const { is, files, from, changes, after } of SHAPES.filter(({ is }) => !/mark|Windows/.test(is)))
+    it(`keeps all other bytes of ${is}`, async () => {
+      const host = configure(files);
+      const spoil = (name: string, text: string): Buffer => {
+        const comment = name.endsWith('.json') ? '' : `# Gr\xfc\xdfe \x93\xc3\xa4\x94 \xe2\x82\n`;
+        const whole = `${comment}${text.replaceAll('@/', `${host.root}/`)}`.replaceAll(
+          /# (?=once|all|pods|it's|of the)/g,
+          '# \xe4 ',
+        );
+        const isForShell = /shell|script|arguments of a unit/.test(is);
+        return Buffer.from(isForShell ? whole : `\xef\xbb\xbf${whole.replaceAll('\n', '\r\n')}`, 'latin1');
+      };
+      const holds = (expected: Record<string, string>): void => {
+        for (const name of Object.keys(files))
+          assert.equal(fs.readFileSync(host.at(name), 'latin1'), spoil(name, expected[name]!).toString('latin1'));
+      };
+      for (const [name, text] of Object.entries(files)) fs.writeFileSync(host.at(name), spoil(name, text));
+      const server = await host.find(from ?? Object.keys(files)[0] ?? '');
+      await changeSettings(server, 'c-1', new Map(Object.entries(changes)));
+      holds({ ...files, ...after });
+      await undoSettingsChange(server, 'c-1');
+      holds(files);
+    });
+
+  it('replaces a value that is not UTF-8 by one that is, and copies no such value', async () => {
+    const host = configure({ etcd: '', 'etcd.service': '' });
+    const text = (name: string) => `# \xe4\nETCD_DATA_DIR=${host.at('data')}\nETCD_NAME=${name}\n# \xf6\n`;
+    fs.writeFileSync(host.at('etcd'), text('Z\xfcrich'), 'latin1');
+    await changeSettings(await host.find('etcd'), 'c-1', new Map([['name', 'Köln']]));
+    assert.equal(fs.readFileSync(host.at('etcd'), 'latin1'), text('K\xc3\xb6ln').replace(/K.*n/, '"$&"'));
+    const unit = `[Service]\nExecStart=/usr/bin/etcd --data-dir ${host.at('data')} --name Z\xfcrich\n`;
+    fs.writeFileSync(host.at('etcd.service'), unit, 'latin1');
+    await assert.rejects(changeSettings(await host.find('etcd.service'), 'c-2', join), /text that is not UTF-8/);
+    assert.ok(!fs.existsSync(host.at(DROP_IN)));
+  });
+
   it('keeps the mode, the link and the bytes that it does not change, and the first version of the file', async () => {
     const host = configure({ 'real/etcd': '' });
     const original = Buffer.from(`# Gr\xfc\xdfe\nETCD_DATA_DIR=${host.at('data')}\n`, 'latin1');

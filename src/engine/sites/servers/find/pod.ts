@@ -8,10 +8,9 @@ import { isMarkedStopped } from '../../kubernetes/stop-mark.ts';
 import { commandText } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { expandVariables } from '../../settings/containers.ts';
-import { MAX_CONFIGURATION_BYTES } from '../../settings/files.ts';
+import { readLocalBytes } from '../../settings/files.ts';
 import { unresolved } from '../../settings/launch.ts';
 import { productNamed } from '../../../products/index.ts';
-import { readTextFile } from '../../../system/text-file.ts';
 import { type HostServer, NoServerError, type ServerHints } from '../find-server.ts';
 import { kindInContainer, readContainedServer, type StartedContainer } from './contained.ts';
 import type { ServerKind } from './kinds.ts';
@@ -77,7 +76,7 @@ async function withHazards(
 /** A stopped pod no longer has the settings that a script has written, so `--from` may name a copy on this machine. */
 async function supplySettings(host: PodHost, from: string | undefined): Promise<string | undefined> {
   if (from === undefined || !fs.existsSync(from) || (await host.readFile(from)).kind !== 'missing') return from;
-  host.supplyFile(path.resolve(from), Buffer.from(readTextFile(from, MAX_CONFIGURATION_BYTES)));
+  host.supplyFile(path.resolve(from), readLocalBytes(from));
   return path.resolve(from);
 }
 

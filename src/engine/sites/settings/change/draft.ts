@@ -1,14 +1,15 @@
-import { isUtf8 } from 'node:buffer';
 import path from 'node:path';
 import type { FileChange } from '../settings-files.ts';
 import type { ServerFiles } from '../files.ts';
 import type { HostFiles } from '../host-files.ts';
 import type { EnvironmentFile, EnvironmentRules } from '../launch.ts';
+import { encodeEdit } from './encode-edit.ts';
 
 /** The files of a host as they would be after some edits, so that the parsers can check the edits before they are made. */
 export class Draft implements ServerFiles {
   readonly mayBeCopies = false;
-  readonly #edited = new Map<string, { text: string; like: string | null }>();
+  /** `versions` has the text after each edit. */
+  readonly #edited = new Map<string, { versions: readonly string[]; like: string | null }>();
 
   constructor(private readonly files: HostFiles) {}
 
@@ -31,7 +32,8 @@ export class Draft implements ServerFiles {
   #replace(file: string, change: (text: string) => string, like: string | null): void {
     const before = this.kind(file) === null ? '' : this.readWithMark(file);
     const text = change(before);
-    if (text !== before) this.#edited.set(path.resolve(file), { text, like });
+    const { versions = [] } = this.#edited.get(path.resolve(file)) ?? {};
+    if (text !== before) this.#edited.set(path.resolve(file), { versions: [...versions, text], like });
   }
 
   /** Returns a draft with the same edits, on which more can be tried. */
@@ -43,13 +45,17 @@ export class Draft implements ServerFiles {
 
   /** The files that differ from those of an earlier draft. */
   editedSince(earlier: Draft): string[] {
-    return [...this.#edited].flatMap(([file, { text }]) => (earlier.#edited.get(file)?.text === text ? [] : [file]));
+    return [...this.#edited].flatMap(([file, { versions }]) =>
+      earlier.#edited.get(file)?.versions.at(-1) === versions.at(-1) ? [] : [file],
+    );
   }
 
   changes(): FileChange[] {
-    return [...this.#edited].map(([file, { text, like }]) => {
+    return [...this.#edited].map(([file, { versions, like }]) => {
       const before = this.files.kind(file) === null ? null : this.files.readBytes(file);
-      return { file, before, after: Buffer.from(text, before === null || isUtf8(before) ? 'utf8' : 'latin1'), like };
+      const shown = `${file} on ${this.files.host.name}`;
+      const after = versions.reduce((bytes, text) => encodeEdit(bytes, text, shown), before ?? Buffer.alloc(0));
+      return { file, before, after, like };
     });
   }
 
@@ -61,12 +67,8 @@ export class Draft implements ServerFiles {
     return this.readWithMark(file).replace(/^\ufeff/, '');
   }
 
-  /** Bytes that are not UTF-8, as in an old comment, are read as Latin-1, which writes them back unchanged. */
   readWithMark(file: string): string {
-    const edited = this.#edited.get(path.resolve(file));
-    if (edited !== undefined) return edited.text;
-    const bytes = this.files.readBytes(file);
-    return bytes.toString(isUtf8(bytes) ? 'utf8' : 'latin1');
+    return this.#edited.get(path.resolve(file))?.versions.at(-1) ?? this.files.readWithMark(file);
   }
 
   list(directory: string): string[] {

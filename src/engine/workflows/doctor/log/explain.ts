@@ -40,6 +40,8 @@ export interface LogReport {
   readonly cutLines: number;
   /** Set if lines were too long to be read whole, so that a fault may have been missed. */
   readonly skipped?: SkippedText;
+  /** Set if lines hold zero bytes, as after a crash or in another encoding, so that a fault may have been missed. */
+  readonly binaryLines?: number;
   /** The most telling of the conditions that are open at the end of the log. */
   readonly diagnosis: Diagnosis | null;
   /** What was wrong with each member: first what is open at the end, and then what is over, the latest first. */
@@ -100,7 +102,12 @@ export async function explainLines(
     if (records <= SIGNED_RECORDS) countSigns(candidates, record);
   };
   const scan = new LogScan(vocabulary, { onRecord });
-  const skipped = (await read((line) => scan.add(line))) ?? null;
+  let binaryLines = 0;
+  const onLine = (line: string): void => {
+    if (line.includes('\0')) binaryLines += 1;
+    scan.add(line);
+  };
+  const skipped = (await read(onLine)) ?? null;
   const timeline = scan.end();
   const { lines, cutLines, errors } = timeline;
   if (lines === 0)
@@ -119,6 +126,7 @@ export async function explainLines(
     lines,
     cutLines,
     ...(skipped !== null && { skipped }),
+    ...(binaryLines > 0 && { binaryLines }),
     diagnosis: first === undefined ? null : diagnoseFrom(first, { ...timeline, sightings }),
     conditions: listConditions(sightings, first),
     messages: listMessages(sightings),

@@ -26,11 +26,12 @@ export interface SkippedText {
 export async function readLogLines(file: string, onLine: (line: string) => void): Promise<SkippedText | null> {
   const array = new ArraySplitter();
   const lines = new LineSplitter(onLine);
-  let wide: InstanceType<typeof TextDecoder> | null | undefined;
+  let isFirst = true;
   try {
     for await (const chunk of open(file)) {
-      if (wide === undefined) wide = findWideDecoder(chunk, file);
-      lines.add(array.split(wide === null ? chunk : Buffer.from(wide.decode(chunk, { stream: true }))));
+      if (isFirst) refusePacked(chunk, file);
+      isFirst = false;
+      lines.add(array.split(chunk));
     }
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).syscall === undefined) throw cause;
@@ -103,14 +104,10 @@ function open(file: string): AsyncIterable<Buffer> {
   throw new UsageError(`${file} is not a file`, 'Name the log of a server, or - for stdin');
 }
 
-/** PowerShell redirects the output of kubectl as UTF-16. */
-function findWideDecoder(first: Buffer, file: string): InstanceType<typeof TextDecoder> | null {
-  const start = first.toString('hex', 0, 4);
-  if (PACKED.test(start))
+function refusePacked(first: Buffer, file: string): void {
+  if (PACKED.test(first.toString('hex', 0, 4)))
     throw new UsageError(
       `${file === '-' ? 'the input' : file} is compressed or a binary journal`,
       'Pipe its text into --log -, for example with zcat or journalctl --file',
     );
-  if (/^(?:fffe|(?!00)..00..00)/.test(start)) return new TextDecoder('utf-16le');
-  return start.startsWith('feff') ? new TextDecoder('utf-16be') : null;
 }
