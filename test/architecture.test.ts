@@ -192,7 +192,8 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'engine/products/etcd/live/membership.ts': 1,
   'engine/products/hashicorp/live/consul-kv.ts': 2, // Consul
   'engine/products/hashicorp/rehearsal/nomad.ts': 1, // Nomad's log
-  'engine/system/typed-yaml.ts': 2, // js-yaml
+  'engine/system/typed-yaml.ts': 1, // js-yaml
+  'engine/system/yaml-words.ts': 3, // js-yaml and zod
   'engine/operations/install/plan/plan-file.ts': 1, // JSON.parse
   'engine/products/etcd/server.ts': 1,
   'engine/raft/adapters/lmdb-kv-store.ts': 1,
@@ -475,6 +476,22 @@ describe('architecture', () => {
       .filter(({ file, text }) => (file.startsWith('cli/') || file.startsWith('commands/')) && slow.test(text))
       .map(({ file }) => file);
     assert.deepEqual(wrong, []);
+  });
+
+  it('has one reader of its own YAML files, and one answer to whether a process has ended', () => {
+    const matching = (pattern: RegExp) => all.flatMap(({ file, text }) => (pattern.test(text) ? [file] : [])).sort();
+    assert.deepEqual(matching(/(?<!\{ dump \} (?:from |= await import\())'js-yaml'/), [
+      // These read or edit the settings of servers, by the rules of those servers.
+      'engine/formats/yaml-edit.ts',
+      'engine/sites/services/pod-manifest.ts',
+      'engine/sites/settings/documents.ts',
+      'engine/system/read-yaml.ts',
+      'engine/system/yaml-lines.ts',
+    ]);
+    assert.deepEqual(matching(/\bkill\([^,()]+, 0\)|\.startTicksOf\((?!(?:process\.)?pid\) \?\? 0)/), [
+      'engine/system/process-end.ts',
+      'engine/system/this-host.ts',
+    ]);
   });
 
   it('does not load the texts of the refusal rules', () => {

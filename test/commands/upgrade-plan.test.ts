@@ -68,8 +68,8 @@ describe('upgrade plan, where something is wrong with the servers or the file', 
       const text = fs.readFileSync(file, 'utf8');
       const cases: [string, number, RegExp][] = [
         [text.replace('"kind": "etcd"', '"kind": "consul"'), 4, /wrong-cluster: a cluster of etcd answers/],
-        [text.replace('"to": "3.5.16"', '"to": "3.5"'), 2, /not an upgrade plan: to: not a version/],
-        ['', 2, /edited\.json is empty/],
+        [text.replace('"to": "3.5.16"', '"to": "3.5"'), 2, /json, line \d+: to: not a version/],
+        ['', 2, /edited\.json: is empty/],
       ];
       for (const [edited, exit, words] of cases) {
         const other = path.join(root, 'edited.json');

@@ -1,10 +1,8 @@
-import { RefusedError, UsageError } from '../../engine/errors.ts';
+import { RefusedError } from '../../engine/errors.ts';
 import type { LiveCluster } from '../../engine/live/cluster.ts';
 import { type MemberList, memberOf } from '../../engine/live/member-list.ts';
 import { writeNewFile } from '../../engine/operations/install/case/case-directory.ts';
 import { readTextFile } from '../../engine/system/text-file.ts';
-import { parseTypedYaml } from '../../engine/system/typed-yaml.ts';
-import { withBoundedAliases } from '../../engine/system/yaml-aliases.ts';
 import { isPlannedOnHosts, UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { liveFlags, type LiveFlagValues, profileOf, namesHosts } from '../cluster/live-flags.ts';
 import { givenFlags, withJoinedLists } from '../flags/common.ts';
@@ -25,23 +23,9 @@ export async function writeUpgradePlan(file: string, plan: UpgradePlan): Promise
 /** @throws {UsageError} When the file is not a valid plan; names the wrong field. */
 export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
   const text = readTextFile(file, MAX_PLAN_BYTES);
-  if (text.trim() === '') throw new UsageError(`${file} is empty`, `Make it again: ${commandText('upgrade plan')}`);
-  const { load } = await import('js-yaml');
-  let value: unknown;
-  try {
-    value = withBoundedAliases(parseTypedYaml(text, load).value);
-  } catch (cause) {
-    const [reason = ''] = (cause as Error).message.split('\n');
-    throw new UsageError(`${file} is not YAML: ${reason}`, `Make it again: ${commandText('upgrade plan')}`, { cause });
-  }
-  const parsed = UPGRADE_PLAN.safeParse(value);
-  if (parsed.success) return parsed.data;
-  const [issue] = parsed.error.issues;
-  const where = issue?.path.join('.') ?? '';
-  throw new UsageError(
-    `${file} is not an upgrade plan: ${where === '' ? '' : `${where}: `}${issue?.message ?? 'unknown format'}`,
-    `Make one: ${commandText('upgrade plan', [], { to: placeholder('version'), endpoint: placeholder('host:port') })}`,
-  );
+  const { readYaml } = await import('../../engine/system/read-yaml.ts');
+  const make = commandText('upgrade plan', [], { to: placeholder('version'), endpoint: placeholder('host:port') });
+  return readYaml(text, UPGRADE_PLAN, { name: file, hint: `An upgrade plan is expected. To make one: ${make}` });
 }
 
 /** How to connect: flags typed now override those in the plan. So do hosts for its endpoints, and the reverse. */

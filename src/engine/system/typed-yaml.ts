@@ -11,15 +11,17 @@ export interface TypedYaml<T> {
   readonly offsetOf: (parsed: number) => number;
 }
 
-interface YamlError extends Error {
+export interface ParserError extends Error {
   reason?: string;
-  mark?: { line: number };
+  mark?: { line: number; column: number };
+  /** A clause that names the likely cause. */
+  suspicion?: string;
 }
 
 /**
  * Parses YAML as people type it, and as the parser of etcd and Kubernetes accepts it: a line inside brackets or quotes
  * may have any indentation. YAML 1.2 forbids that, so such lines are indented before `parse` sees them.
- * @throws {Error} The error of `parse`. It names an invisible character if that is the likely cause.
+ * @throws {Error} The error of `parse`. Its `suspicion` names an invisible character if that is the likely cause.
  */
 export function parseTypedYaml<T>(given: string, parse: (text: string) => T): TypedYaml<T> {
   const lines = given.split(/(?<=\n|\r(?!\n))/);
@@ -33,7 +35,7 @@ export function parseTypedYaml<T>(given: string, parse: (text: string) => T): Ty
     try {
       return { value: parse(text), offsetOf };
     } catch (cause) {
-      const error = cause as YamlError;
+      const error = cause as ParserError;
       const line = error.mark?.line;
       if (line === undefined) throw error;
       const hasRoom = padded.size < Math.min(MAX_LINES, MAX_PARSED_CHARS / text.length);
@@ -48,7 +50,12 @@ export function parseTypedYaml<T>(given: string, parse: (text: string) => T): Ty
 }
 
 /** A parser often notices a fault only in a later line. */
-function withCause(error: YamlError, lines: readonly string[], line: number, padded: ReadonlySet<number>): YamlError {
+function withCause(
+  error: ParserError,
+  lines: readonly string[],
+  line: number,
+  padded: ReadonlySet<number>,
+): ParserError {
   const suspect = [line, line - 1].find((at) => describeInvisible(lines[at] ?? '') !== null);
   let cause = '';
   if (suspect !== undefined) cause = `; line ${suspect + 1} has ${describeInvisible(lines[suspect] ?? '')}`;
@@ -57,7 +64,5 @@ function withCause(error: YamlError, lines: readonly string[], line: number, pad
     while (padded.has(first - 1)) first -= 1;
     cause = `; a bracket or quote before line ${first + 1} may not be closed`;
   }
-  error.message = error.message.replace(/$/m, cause);
-  error.reason = `${error.reason}${cause}`;
-  return error;
+  return Object.assign(error, { suspicion: cause });
 }

@@ -3,8 +3,15 @@ const MAX_EXPANDED_SIZE = 16 * 1024 * 1024;
 const MAX_DEPTH = 200;
 
 /** Has a `reason` like the errors of the YAML parser, so that callers report both in the same way. */
-class AliasError extends Error {
+export class AliasError extends Error {
   readonly reason = this.message;
+
+  constructor(
+    message: string,
+    readonly path: readonly string[],
+  ) {
+    super(message);
+  }
 }
 
 /**
@@ -14,16 +21,23 @@ class AliasError extends Error {
  */
 export function withBoundedAliases<T>(document: T): T {
   const sizes = new Map<object, number>();
-  const measure = (value: unknown, depth: number): number => {
+  const path: string[] = [];
+  const measure = (value: unknown): number => {
     if (typeof value !== 'object' || value === null) return typeof value === 'string' ? 8 + value.length : 8;
-    if (depth > MAX_DEPTH) throw new AliasError('an alias refers to itself, or the nesting is too deep');
-    const size =
-      sizes.get(value) ??
-      Object.entries(value).reduce((sum, [key, inner]) => sum + key.length + measure(inner, depth + 1), 8);
-    if (size > MAX_EXPANDED_SIZE) throw new AliasError('its aliases expand to a document that is far too large');
+    if (path.length > MAX_DEPTH) throw new AliasError('an alias refers to itself, or the nesting is too deep', path);
+    let size = sizes.get(value);
+    if (size !== undefined) return size;
+    size = 8;
+    for (const [key, inner] of Object.entries(value)) {
+      path.push(key);
+      size += key.length + measure(inner);
+      if (size > MAX_EXPANDED_SIZE)
+        throw new AliasError('its aliases expand to a document that is far too large', path);
+      path.pop();
+    }
     sizes.set(value, size);
     return size;
   };
-  measure(document, 0);
+  measure(document);
   return document;
 }

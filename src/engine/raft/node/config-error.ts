@@ -8,11 +8,12 @@ export class ConfigError extends InspectorError {
   constructor(
     readonly file: string,
     readonly place: string,
-    problem: string,
+    readonly problem: string,
     hint: string,
-    options?: ErrorOptions,
+    options: ErrorOptions & { line?: number | null } = {},
   ) {
-    super(`${file}${place === '' ? '' : `, ${place}`}: ${problem}`, hint, options);
+    const where = [options.line == null ? '' : `line ${options.line}`, place].filter(Boolean).join(': ');
+    super(`${file}${where === '' ? '' : `, ${where}`}: ${problem}`, hint, options);
   }
 }
 

@@ -1,21 +1,15 @@
 import os from 'node:os';
 import path from 'node:path';
-import { FAILSAFE_SCHEMA, load } from 'js-yaml';
-import type { z } from 'zod';
 import { PermissionError, UnreadableError } from '../../errors.ts';
-import { parseTypedYaml } from '../../system/typed-yaml.ts';
+import { readYaml, YamlError } from '../../system/read-yaml.ts';
 import { readTextFile } from '../../system/text-file.ts';
+import { findLine } from '../../system/yaml-lines.ts';
 import { CALM, FAST, type Settings, TICK_MS } from '../core/settings.ts';
 import { ConfigError } from './config-error.ts';
 import { isUrl, nodeConfigSchema, type RawNodeConfig } from './config-schema.ts';
 
-/** Keys whose values are always text, because members are often named 1, 2 and 3. */
-const TEXTS = new Set(['clusterId', 'id', 'name']);
-/** The keys that contain those. Nothing else is visited, because aliases can make a small file endless. */
-const HOLDERS = new Set(['member', 'initialMembers', 'dns']);
-const MAX_MEMBERS = 100;
-
 const MAX_FILE_BYTES = 1024 * 1024;
+const HINT = 'To see a whole configuration, run raft-inspector node init --help';
 
 /** A member as the configuration of a new cluster lists it. */
 export interface InitialMember {
@@ -62,9 +56,21 @@ export function readNodeConfig(file: string, hostname = os.hostname()): NodeConf
 
 /** Parses a configuration from text. `file` is used for messages and relative paths. */
 export function parseNodeConfig(file: string, text: string, hostname = os.hostname()): NodeConfig {
-  const parsed = nodeConfigSchema.safeParse(parseYaml(file, text));
-  if (!parsed.success) throw toConfigError(file, parsed.error.issues);
-  const raw = parsed.data;
+  // A configuration that a program has passed as an object is one line of JSON.
+  const shown = (line: number | null) => ({ line: text.includes('\n') ? line : null });
+  try {
+    return toConfig(file, readYaml(text, nodeConfigSchema, { name: file, hint: HINT }), hostname);
+  } catch (error) {
+    if (error instanceof YamlError) {
+      const hint = (error.hint === HINT ? HINTS[error.field] : undefined) ?? error.hint;
+      throw new ConfigError(file, error.field, error.problem, hint, shown(error.line));
+    }
+    if (!(error instanceof ConfigError)) throw error;
+    throw new ConfigError(file, error.place, error.problem, error.hint, shown(findLine(text, error.place.split('.'))));
+  }
+}
+
+function toConfig(file: string, raw: RawNodeConfig, hostname: string): NodeConfig {
   const initialMembers = toInitialMembers(raw);
   checkUnique(file, initialMembers);
   const member = toMember(file, raw.member, initialMembers, hostname);
@@ -190,63 +196,6 @@ function readText(file: string): string {
   }
 }
 
-function parseYaml(file: string, text: string): unknown {
-  try {
-    return parseTypedYaml(text, (each) =>
-      textsAsWritten(load(each, { filename: file }), load(each, { schema: FAILSAFE_SCHEMA })),
-    ).value;
-  } catch (error) {
-    const mark = (error as { mark?: { line?: number; column?: number } }).mark;
-    const place = mark?.line === undefined ? '' : `line ${mark.line + 1}, column ${(mark.column ?? 0) + 1}`;
-    throw new ConfigError(
-      file,
-      place,
-      `is not YAML: ${(error as { reason?: string }).reason ?? (error as Error).message}`,
-      'Correct the line',
-      { cause: error },
-    );
-  }
-}
-
-/** Reports the first issue. For a union, it uses the alternative that matched best. */
-function toConfigError(file: string, issues: readonly z.core.$ZodIssue[]): ConfigError {
-  const [issue] = issues;
-  if (issue === undefined)
-    return new ConfigError(file, '', 'is not a configuration', 'See: raft-inspector node init --help');
-  if (issue.code === 'invalid_union') {
-    const nested = issue.errors
-      .map((error) => error.map((deep) => ({ ...deep, path: [...issue.path, ...deep.path] })))
-      .sort((a, b) => depth(b) - depth(a));
-    if (nested[0] !== undefined && depth(nested[0]) > issue.path.length)
-      return toConfigError(file, nested[0] as z.core.$ZodIssue[]);
-  }
-  const place = issue.path.map(String).join('.');
-  if (issue.code === 'unrecognized_keys') {
-    return new ConfigError(
-      file,
-      place,
-      `unknown ${issue.keys.length > 1 ? 'keys' : 'key'} ${formatFirstKeys(issue.keys)}`,
-      'Correct the spelling, or remove it: an unknown key is never ignored',
-    );
-  }
-  return new ConfigError(
-    file,
-    place,
-    issue.message,
-    HINTS[place] ?? 'Correct it; raft-inspector node init --help shows a whole configuration',
-  );
-}
-
-/** A file of another kind has nothing but unknown keys. */
-function formatFirstKeys(keys: readonly string[]): string {
-  const shown = keys.slice(0, 5).map((key) => key.slice(0, 80));
-  return `${shown.join(', ')}${keys.length > shown.length ? ` and ${keys.length - shown.length} more` : ''}`;
-}
-
-function depth(issues: readonly { path: readonly PropertyKey[] }[]): number {
-  return Math.max(0, ...issues.map((issue) => issue.path.length));
-}
-
 const HINTS: Readonly<Record<string, string>> = {
   tls:
     'Members use mutual TLS: tls: {ca: ca.crt, cert: member.crt, key: member.key}. ' +
@@ -257,26 +206,6 @@ const HINTS: Readonly<Record<string, string>> = {
     'The paper asks that heartbeats come several times in an election timeout: heartbeat * 3 <= min, min * 2 <= max',
   'timing.electionMaxMs': 'Timeouts need room to differ, or elections collide: heartbeat * 3 <= min, min * 2 <= max',
 };
-
-/**
- * A document in which ids and names are as the file spells them. YAML reads `id: 007` as the number 7, and `name: no`
- * or `1e3` as something else again, by version.
- * @param spelled The same document with every value left as text.
- */
-export function textsAsWritten(value: unknown, spelled: unknown, depth = 0): unknown {
-  if (depth > 3) return value;
-  if (Array.isArray(value) && Array.isArray(spelled))
-    return value.length > MAX_MEMBERS ? value : value.map((inner, at) => textsAsWritten(inner, spelled[at], depth + 1));
-  if (typeof value !== 'object' || typeof spelled !== 'object' || value === null || spelled === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, inner]) => {
-      const written: unknown = (spelled as Record<string, unknown>)[key];
-      const isMisread = TEXTS.has(key) && (typeof inner === 'number' || typeof inner === 'boolean');
-      if (isMisread && typeof written === 'string') return [key, written];
-      return [key, HOLDERS.has(key) ? textsAsWritten(inner, written, depth + 1) : inner];
-    }),
-  );
-}
 
 export function splitAddress(address: string): { host: string; port: number } {
   const at = address.lastIndexOf(':');

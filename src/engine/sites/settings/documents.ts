@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { UsageError } from '../../errors.ts';
 import { withBoundedAliases } from '../../system/yaml-aliases.ts';
-import { parseTypedYaml } from '../../system/typed-yaml.ts';
+import { type ParserError, parseTypedYaml } from '../../system/typed-yaml.ts';
 import { describeInvisible } from '../../model/invisible-characters.ts';
 import type { Grammar, Settings } from '../../model/host-rules.ts';
 import { isRecord } from '../../model/is-record.ts';
@@ -67,11 +67,11 @@ export async function parseDocument(text: string, file: string, grammar: Grammar
   try {
     return isYaml ? await parseYaml(text) : parseHcl(text);
   } catch (cause) {
-    const { message, reason, mark } = cause as Error & { reason?: string; mark?: { line: number } };
+    const { message, reason, mark, suspicion = '' } = cause as ParserError;
     if (reason === undefined && !(cause instanceof HclError)) throw cause;
     throw new GrammarError(
       `${file} is not valid ${isJson(text) ? 'JSON' : isYaml ? 'YAML' : 'HCL'}: ` +
-        `${mark === undefined ? '' : `line ${mark.line + 1}: `}${reason ?? message}`,
+        `${mark === undefined ? '' : `line ${mark.line + 1}: `}${reason ?? message}${suspicion}`,
       'Correct the file, or name the data directory itself',
       { cause },
     );

@@ -1,13 +1,11 @@
 import os from 'node:os';
 import path from 'node:path';
 import { z } from 'zod';
-import { UsageError } from '../../errors.ts';
+import { UnreadableError, UsageError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
 import { orElse } from '../../system/or-else.ts';
-import { parseTypedYaml } from '../../system/typed-yaml.ts';
 import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
-import { withBoundedAliases } from '../../system/yaml-aliases.ts';
 import { pathExists } from '../../system/permission.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
@@ -36,7 +34,9 @@ const PROFILE = z.strictObject({
   'service-start': z.string().optional(),
 });
 
-const CONFIG = z.strictObject({ profiles: z.record(z.string(), PROFILE) });
+/** A configuration whose profiles are not checked. */
+export const ANY_PROFILES = z.strictObject({ profiles: z.record(z.string(), z.unknown()).nullable() });
+export const PROFILE_HINT = `Below "profiles:", each name holds any of ${showList(Object.keys(PROFILE.shape))}`;
 
 export type Profile = z.output<typeof PROFILE> & {
   /** `from` as a path on this machine, for use without hosts. */
@@ -53,26 +53,23 @@ export function configFile(env: NodeJS.ProcessEnv): string {
 export async function readProfiles(env: NodeJS.ProcessEnv): Promise<Record<string, Profile>> {
   const file = configFile(env);
   if (!pathExists(file)) return {};
-  const { load } = await import('js-yaml');
-  let value: unknown;
-  try {
-    value = withBoundedAliases(parseTypedYaml(readTextFile(file, MAX_CONFIG_BYTES), load).value);
-  } catch (cause) {
-    const [reason = ''] = (cause as Error).message.split('\n');
-    throw new UsageError(`${file} cannot be read: ${reason}`, 'It is YAML: see docs/stores.md', { cause });
-  }
-  const config = CONFIG.safeParse(value);
-  if (!config.success) {
-    const [issue] = config.error.issues;
-    throw new UsageError(
-      `${file}: ${[issue?.path.join('.'), issue?.message].filter(Boolean).join(': ')}`,
-      `A profile holds ${showList(Object.keys(PROFILE.shape))}`,
-    );
-  }
-  return config.data.profiles;
+  return (await readConfig(file, z.strictObject({ profiles: z.record(z.string(), PROFILE) }))).profiles;
 }
 
-/** @throws {UsageError} When there is no such profile, or the file is invalid. */
+export function readConfigText(file: string): string {
+  try {
+    return readTextFile(file, MAX_CONFIG_BYTES);
+  } catch (cause) {
+    throw cause instanceof UnreadableError ? new UsageError(cause.message, cause.hint, { cause }) : cause;
+  }
+}
+
+async function readConfig<Schema extends z.ZodType>(file: string, schema: Schema): Promise<z.output<Schema>> {
+  const { readYaml } = await import('../../system/read-yaml.ts');
+  return readYaml(readConfigText(file), schema, { name: file, hint: PROFILE_HINT });
+}
+
+/** A mistake in another profile does not matter. @throws {UsageError} When there is no such profile, or it is invalid. */
 export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise<Profile> {
   const file = configFile(env);
   if (!pathExists(file))
@@ -80,10 +77,11 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
       `there is no profile ${name}: ${file} does not exist`,
       `Create it: profiles: { ${name}: { endpoint: https://10.0.0.11:2379 } }`,
     );
-  const profiles = await readProfiles(env);
-  const profile = Object.hasOwn(profiles, name) ? profiles[name] : undefined;
+  const names = Object.keys((await readConfig(file, ANY_PROFILES)).profiles ?? {});
+  const own = z.object({ profiles: z.object({ [name]: PROFILE }) });
+  const profile = names.includes(name) ? (await readConfig(file, own)).profiles[name] : undefined;
   if (profile === undefined)
-    throw new UsageError(`${file} has no profile ${name}`, `It has ${Object.keys(profiles).join(', ') || 'none'}`);
+    throw new UsageError(`${file} has no profile ${name}`, `It has ${names.join(', ') || 'none'}`);
   const at = (place: string | undefined): string | undefined =>
     place === undefined ? undefined : path.resolve(path.dirname(file), place.replace(/^~(?=\/)/, env['HOME'] ?? '~'));
   const { cacert, cert, key, 'token-file': tokenFile } = profile;

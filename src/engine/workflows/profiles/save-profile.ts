@@ -1,19 +1,16 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { dump, load } from 'js-yaml';
+import { dump } from 'js-yaml';
 import { UsageError } from '../../errors.ts';
-import { parseTypedYaml } from '../../system/typed-yaml.ts';
-import { isRecord } from '../../model/is-record.ts';
 import { makeDirectories, replaceDurably } from '../../system/durable.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';
-import { readTextFile } from '../../system/text-file.ts';
+import { readYaml } from '../../system/read-yaml.ts';
 import { unwritableError } from '../../operations/steps/unwritable.ts';
-import { configFile, type Profile } from './profile.ts';
+import { ANY_PROFILES, configFile, type Profile, PROFILE_HINT, readConfigText } from './profile.ts';
 import { pathExists } from '../../system/permission.ts';
 
-const MAX_CONFIG_BYTES = 1024 * 1024;
 const VALUES = [
   'host',
   'container',
@@ -41,15 +38,17 @@ export function saveProfile(name: string, given: Profile, env: NodeJS.ProcessEnv
     ...VALUES.flatMap((key) => (given[key] === undefined ? [] : [[key, given[key]]])),
     ...LOCAL_FILES.flatMap((key) => (given[key] === undefined ? [] : [[key, path.resolve(given[key])]])),
   ]) as Profile;
-  const before = pathExists(file) ? readTextFile(file, MAX_CONFIG_BYTES) : 'profiles:\n';
-  const profiles = readProfiles(before);
-  if (profiles !== null && Object.hasOwn(profiles, name))
+  const before = pathExists(file) ? readConfigText(file) : 'profiles:\n';
+  const profilesIn = (text: string) => readYaml(text, ANY_PROFILES, { name: file, hint: PROFILE_HINT }).profiles ?? {};
+  const profiles = profilesIn(before);
+  if (Object.hasOwn(profiles, name))
     throw new UsageError(`${file} already has a profile ${name}`, 'Choose another name');
 
   const indent = /^profiles:.*\n(?:\s*(?:#.*)?\n)*( +)/m.exec(before)?.[1] ?? '  ';
   const added = dump({ [name]: profile }, { lineWidth: -1 }).replaceAll(/^(?=.)/gm, indent);
   const after = `${before.trimEnd()}\n${added}`;
-  if (profiles === null || !isDeepStrictEqual(readProfiles(after), { ...profiles, [name]: profile }))
+  const written = orElse(() => profilesIn(after), null);
+  if (!isDeepStrictEqual(written, { ...profiles, [name]: profile }))
     throw new UsageError(`a profile cannot be appended to ${file}`, 'Add it with an editor');
   try {
     makeDirectories(REAL_FILES, path.dirname(file), 0o700);
@@ -58,11 +57,4 @@ export function saveProfile(name: string, given: Profile, env: NodeJS.ProcessEnv
     throw unwritableError(file, cause, '');
   }
   return file;
-}
-
-/** Null if the text is not a configuration. */
-function readProfiles(text: string): Record<string, unknown> | null {
-  const document = orElse(() => parseTypedYaml(text, load).value, null);
-  const profiles = isRecord(document) && 'profiles' in document ? (document['profiles'] ?? {}) : null;
-  return isRecord(profiles) ? profiles : null;
 }

@@ -79,6 +79,11 @@ export const RUNBOOK_FILE = z.strictObject({
     }),
 });
 
+/** @param refuseOther Sees the document first, and throws if it is a file of another kind. */
+export function runbookSchema(refuseOther: (document: unknown) => void) {
+  return z.unknown().superRefine(refuseOther).pipe(RUNBOOK_FILE);
+}
+
 export type RunbookFile = z.output<typeof RUNBOOK_FILE>;
 export type FileStep = RunbookFile['steps'][number];
 

@@ -83,7 +83,7 @@ describe('configuration of a member', () => {
     {
       name: 'an unknown key',
       text: `${HEAD}timming: fast\n${THREE}`,
-      message: /n1\.yaml: unknown key timming/,
+      message: /n1\.yaml, line \d: unknown key "timming"/,
       hint: /never ignored/,
     },
     {
@@ -119,7 +119,7 @@ describe('configuration of a member', () => {
     {
       name: 'a member listed twice',
       text: `${HEAD}initialMembers: [{id: n1, address: a:1}, {id: n1, address: b:1}]\n`,
-      message: /initialMembers\.1\.id: n1 is listed twice/,
+      message: /line \d: initialMembers\.1\.id: n1 is listed twice/,
       hint: /of its own/,
     },
     {
@@ -171,8 +171,8 @@ describe('configuration of a member', () => {
       message: /member\.id: must be 1 to 63/,
       hint: /./,
     },
-    { name: 'broken YAML', text: 'a: [1\nb: 2\n', message: /line \d+, column \d+: is not YAML/, hint: /./ },
-    { name: 'an empty file', text: '', message: /n1\.yaml: (Invalid input|.*empty)/, hint: /./ },
+    { name: 'broken YAML', text: 'a: [1\nb: 2\n', message: /line \d+: is not YAML/, hint: /./ },
+    { name: 'an empty file', text: '', message: /n1\.yaml: is empty/, hint: /./ },
   ];
   for (const input of wrong) {
     it(`refuses ${input.name}, with file, place, reason and hint`, () => {

@@ -53,29 +53,35 @@ describe('drill file', () => {
   it('names the field that is wrong', () => {
     for (const [text, words] of [
       ['scenario: [', /^drill\.yaml, line 1: is not YAML/],
-      ['- 1', /expected object/i],
+      ['- 1', /takes lines of the form/],
       ['scenario: x\nunknown: 1\n', /unknown/i],
       [`scenario: x\n${Array.from({ length: 9000 }, (_, at) => `k${at}: 1`).join('\n')}`, /"k4" and 8995 more$/],
       [
         'scenario: x\nfollowUps: [{id: A, text: t, openedAt: 2026-13-45}]\n',
-        /followUps\.0\.openedAt is "2026-13-45"; this day does not exist/,
+        /followUps\.0\.openedAt: this day does not exist/,
       ],
       [
         'scenario: x\nfollowUps: [{id: A, text: t, openedAt: 2026-01-31, due: 2026-02-30}]\n',
-        /due is "2026-02-30"; this day does not exist/,
+        /due: this day does not exist/,
       ],
-      ['scenario: x\n\nload:\n  keys: 3\n  rate: 0\n', /line 5: load\.rate is 0; expected at least 1/],
+      ['scenario: x\n\nload:\n  keys: 3\n  rate: 0\n', /line 5: load\.rate: takes at least 1/],
       ['scenario: x\nload: {rate: .nan}\n', /load\.rate/],
-      ['scenario: x\nnodes: 4\n', /^drill\.yaml, line 2: nodes is 4; expected 3, 5 or 7$/],
+      ['scenario: x\nnodes: 4\n', /^drill\.yaml, line 2: nodes: takes 3, 5 or 7$/],
       ['scenario: x\nnodes: 1\n', /nodes/],
       ['scenario: "../x"\n', /scenario/],
       ['scenario: x\nversion: 2\n', /version/],
       ['scenario: faults\nfaults: [{kind: delay, delayMs: -1}]\n', /faults\.0/],
       ['scenario: faults\nfaults:\n  - {kind: kill}\n  - {kind: explode}\n', /line 4: faults\.1/],
-      ['title: x\n', /line 1: scenario is missing/],
+      ['title: x\n', /line 1: scenario: is missing/],
       ['scenario: x\nobjectives: {rtoMs: -1}\n', /objectives\.rtoMs/],
     ] as const)
       assert.match(refused(text).message, words, text);
+  });
+
+  it('takes numbers as text, and durations for milliseconds', () => {
+    const file = parseDrill('scenario: x\ncontrols: [5.30]\nobjectives: {rtoMs: 30m, rpoMs: 20}\n', 'drill.yaml');
+    assert.deepEqual([file.controls, file.objectives], [['5.30'], { rtoMs: 1_800_000, rpoMs: 20 }]);
+    assert.match(refused('scenario: x\nobjectives: {rtoMs: soon}').message, /rtoMs: takes milliseconds, or a duration/);
   });
 
   it('is bounded', () => {

@@ -1,8 +1,13 @@
-import { type Event, EVENT_ID, getScalarValue, parseEvents } from 'js-yaml';
-import { parseTypedYaml } from '../system/typed-yaml.ts';
+import { type Event, EVENT_ID, getScalarValue, parseEvents, SCALAR_STYLE } from 'js-yaml';
+import { parseTypedYaml } from './typed-yaml.ts';
 
 /** The line of a field in a YAML text. For a missing field, it is the line of its parent. */
 export function findLine(written: string, path: readonly PropertyKey[]): number {
+  return findField(written, path).line;
+}
+
+/** `isPlain` is set for a value that is written there without quotes. */
+export function findField(written: string, path: readonly PropertyKey[]): { line: number; isPlain: boolean } {
   const { text, events } = parseTypedYaml(written, (text) => ({ text, events: parseEvents(text, {}) })).value;
   let offset = 0;
   let at = 1; // after the document's own event
@@ -11,7 +16,9 @@ export function findLine(written: string, path: readonly PropertyKey[]): number 
     if (found === null) break;
     ({ offset, at } = found);
   }
-  return text.slice(0, offset).split('\n').length;
+  const event = events[at];
+  const isPlain = event?.type === EVENT_ID.SCALAR && event.style === SCALAR_STYLE.PLAIN;
+  return { line: text.slice(0, offset).split(/\r\n?|\n/).length, isPlain };
 }
 
 /** Finds a key or item. Returns the position of its value among the events, and the text offset of its name. */
@@ -47,5 +54,6 @@ function after(events: readonly Event[], from: number): number {
 
 function textOffset(event: Event): number {
   if (event.type === EVENT_ID.SCALAR) return event.valueStart;
+  if (event.type === EVENT_ID.ALIAS) return event.anchorStart;
   return 'start' in event ? event.start : 0;
 }
