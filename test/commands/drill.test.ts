@@ -264,7 +264,7 @@ describe('drill commands', function () {
       [[write('h.yaml', 'scenario: backup-only\n'), '--engine', 'nomad'], /is a drill for native, not for nomad/],
       [[write('repo.yaml', 'scenario: backup-only\nrepo: x\n')], /line 2: backup-only does not use a backup repo/],
       [[write('rpo.yaml', 'scenario: backup-only\nobjectives: {rpoMs: 1}\n')], /does not measure the loss in time/],
-      [[write('far.yaml', 'scenario: continuous-backup\nrepo: gs://x\n')], /line 2: repo is .*expected a directory/],
+      [[write('far.yaml', 'scenario: continuous-backup\nrepo: gs://x\n')], /line 2: repo: takes a directory/],
       [[write('i.yaml', 'scenario: backup-only\nengine: nomad\nbackup: /x\n')], /line 3: backup is for the embedded/],
       [
         [write('j.yaml', 'scenario: backup-only\nengine: vault\nobjectives: {rpoDuplicated: 0}\n')],

@@ -97,6 +97,6 @@ describe('live: the server of this host, where no cluster is named', function ()
     const { next } = JSON.parse(doctor('--json').stdout) as { next: string[] };
     assert.deepEqual(next, ['raft-inspector doctor --profile prod']);
     fs.writeFileSync(file, 'profiles: [');
-    assert.match(doctor().stderr, /doctor --host [^]*config\.yaml\s+cannot\s+be\s+read/);
+    assert.match(doctor().stderr, /doctor --host [^]*config\.yaml,\s+line\s+1:\s+is\s+not\s+YAML/);
   });
 });

@@ -32,6 +32,13 @@ describe('saving a profile', () => {
     assert.deepEqual((await readProfile('staging', env)).host, profile.host);
   });
 
+  it('reads a profile with a merge key, beside one that has a mistake', async () => {
+    const env = configured('profiles:\n  a: &a {region: 01}\n  b: {<<: *a, host: h}\n  c:\n    cacert:\n');
+    const { region, host } = await readProfile('b', env);
+    assert.deepEqual([region, host], ['01', ['h']]);
+    await assert.rejects(readProfile('c', env), /line 5: profiles\.c\.cacert: has no value/);
+  });
+
   it('leaves a file alone that has the name, or that it cannot append to', () => {
     for (const text of ['profiles:\n  staging: {}\n', 'profiles: { other: {} }\n', 'profiles: [\n']) {
       const env = configured(text);

@@ -274,7 +274,7 @@ describe('doctor host compares the settings with the data', function () {
     for (const name of ['data', 'certificate', 'identity', 'membership']) assert.match(own(name), /^good/, name);
     assert.match(other('identity'), /^wrong: .*member\.id is n2, but n1 in the data/);
     assert.match(other('certificate'), /^wrong: not valid for \S+member\/n2, only for \S+member\/n1$/);
-    assert.match((await examine(host, 'etc/bad.yaml'))('settings'), /^wrong: .*unknown key x/);
+    assert.match((await examine(host, 'etc/bad.yaml'))('settings'), /^wrong: .*unknown key "x"/);
   });
 
   it('names the ids that belong into an empty node-id or a rejected peers.json', async () => {
