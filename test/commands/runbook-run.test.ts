@@ -99,7 +99,7 @@ describe('runbook run', function () {
   const bad: readonly [name: string, text: string, message: RegExp][] = [
     ['not YAML', 'a: [', /r\.yaml, line \d: is not YAML/],
     ['a plan', 'format: raft-inspector/upgrade/v1\n', /is a plan, not a runbook yet\n[^]*runbook render r\.yaml -o /],
-    ['another file', 'a: 1\n', /r\.yaml, line 1: format: is not raft-inspector\/runbook\/v1/],
+    ['another file', 'format: 1\n', /r\.yaml, line 1: format: is not raft-inspector\/runbook\/v1/],
     ['an unknown field', GOOD.replace('otherwise', 'otherwize'), /r\.yaml, line 8: step move: unknown key "otherwize"/],
     [
       'a wrong timeout',

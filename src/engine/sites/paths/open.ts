@@ -191,9 +191,13 @@ async function open(
   // The name counts too, so that an archive with a damaged beginning is reported as such.
   if (isArchive(place.path) || (place.kind === 'archive' && isFile(place.path)))
     return openArchive(place.path, place.path, read);
-  if (isFile(place.path) && (place.path.endsWith('.evidence.json') || looksLikeEvidence(place.path)))
-    return openEvidence(place.path, place.path);
+  if (isEvidenceFile(place.path)) return openEvidence(place.path, place.path);
   return readMember(place.path, place.path, read);
+}
+
+/** The name counts too, so that a file which is no longer UTF-8 is reported as such. */
+function isEvidenceFile(file: string): boolean {
+  return isFile(file) && (file.endsWith('.evidence.json') || looksLikeEvidence(file));
 }
 
 async function openArchive(file: string, shown: string, read: ReadOptions): Promise<Content> {
