@@ -93,9 +93,9 @@ describe('live: the server of this host, where no cluster is named', function ()
     const file = path.join(home, '.config/raft-inspector/config.yaml');
     fs.mkdirSync(path.dirname(file), { recursive: true });
     fs.writeFileSync(file, 'profiles: { prod: { host: [a, b] } }');
-    assert.match(doctor().stderr, /prod: a, b\n +raft-inspector doctor --profile prod\n/);
+    assert.match(doctor().stderr, /prod: a, b\n +raft-inspector doctor --profile prod --cluster-kind nomad\n/);
     const { next } = JSON.parse(doctor('--json').stdout) as { next: string[] };
-    assert.deepEqual(next, ['raft-inspector doctor --profile prod']);
+    assert.deepEqual(next, ['raft-inspector doctor --profile prod --cluster-kind nomad']);
     fs.writeFileSync(file, 'profiles: [');
     assert.match(doctor().stderr, /doctor --host [^]*config\.yaml,\s+line\s+1:\s+is\s+not\s+YAML/);
   });

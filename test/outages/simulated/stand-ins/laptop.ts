@@ -11,6 +11,8 @@ export const thisHost = {
   get host(): string {
     return os.hostname();
   },
+  /** No other process of a laptop runs beside the one that asks. */
+  startTicksOf: () => null,
 };
 
 /** An operator runs one command at a time. */
