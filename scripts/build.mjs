@@ -10,6 +10,7 @@ import { bundledPackages, joinNotices, readPackageNotice } from './notices.mjs';
 import { bundleThread, cacheThread } from './reading-thread.mjs';
 import { bundleSchemaWorker } from './schema-worker.mjs';
 import { inlineShellScripts } from './shell-scripts.mjs';
+import { trimPackages } from './trim-packages.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
 const { version } = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'));
@@ -44,6 +45,7 @@ function bundle(entryPoints, outdir) {
     target: 'node20.19',
     // No `keepNames`: it names every closure anew each time that one is made.
     define,
+    plugins: [trimPackages],
     legalComments: 'none', // licences are in a file of their own
     metafile: true,
     logLevel: partial ? 'silent' : 'warning',

@@ -12,6 +12,8 @@ function readCopyrightComment(directory, file) {
   return comment.replaceAll(/^\/\/ ?/gm, '');
 }
 
+const byAmazon = () => ['Copyright Amazon.com, Inc. or its affiliates.', standardText('Apache-2.0')];
+
 const LIBLMDB = 'dependencies/lmdb/libraries/liblmdb';
 
 /**
@@ -19,7 +21,9 @@ const LIBLMDB = 'dependencies/lmdb/libraries/liblmdb';
  * because nothing declares what was compiled into it.
  */
 const ADDITIONS = {
-  '@aws-sdk/nested-clients': () => ['Copyright Amazon.com, Inc. or its affiliates.', standardText('Apache-2.0')],
+  '@aws-sdk/credential-provider-http': byAmazon,
+  '@aws-sdk/credential-provider-login': byAmazon,
+  '@aws-sdk/nested-clients': byAmazon,
   '@bufbuild/protobuf': (directory) => [
     readCopyrightComment(directory, 'dist/esm/index.js'),
     readCopyrightComment(directory, 'dist/esm/wire/varint.js'),

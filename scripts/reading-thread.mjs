@@ -7,6 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
+import { trimPackages } from './trim-packages.mjs';
 
 const LOADER = `const fs = require('node:fs');
 const { Script } = require('node:vm');
@@ -41,6 +42,7 @@ export async function bundleThread(root, directory, define) {
     platform: 'node',
     target: 'node20.19',
     supported: { 'dynamic-import': false },
+    plugins: [trimPackages],
     minifyWhitespace: true,
     lineLimit: 200,
     legalComments: 'none',

@@ -13,6 +13,7 @@ import { buildId } from './build-id.mjs';
 import { bundledPackages, findNodeLicence, joinNotices, readPackageNotice } from './notices.mjs';
 import { inlineShellScripts } from './shell-scripts.mjs';
 import { bundleSchemaWorker } from './schema-worker.mjs';
+import { trimPackages } from './trim-packages.mjs';
 
 const root = path.resolve(import.meta.dirname, '..');
 const require = createRequire(import.meta.url);
@@ -87,7 +88,7 @@ async function bundle(outfile, commandsFile) {
       'import.meta.dirname': 'undefined',
     },
     inject: [commandsFile],
-    plugins: [standIns],
+    plugins: [standIns, trimPackages],
     banner: { js: '(function (require, __filename) { const module = { exports: {} }, __url = "file://" + __filename;' },
     footer: { js: '})' },
   });

@@ -2,12 +2,10 @@ import { X509Certificate } from 'node:crypto';
 import http from 'node:http';
 import https from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
-import { Readable } from 'node:stream';
 import tls from 'node:tls';
 import { checkServerName } from './certificate-name.ts';
 import { orElse } from './or-else.ts';
 import { noteOwnSocket } from './private-listener.ts';
-import { createProxyAgent, type Tunnels } from './proxy-agent.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
 import { type ClientCertificates, sharedContext } from './tls-context.ts';
 
@@ -30,14 +28,11 @@ export interface HttpClientOptions {
   readonly socketPath?: string;
   /** With a route, any certificate in `tls.ca` is trusted, and not only a root. */
   readonly route?: Route | undefined;
-  /** Leads every request through a proxy. The client never looks for one by itself. */
-  readonly tunnels?: Tunnels;
 }
 
 export interface HttpRequest {
   readonly method?: 'GET' | 'PUT' | 'POST' | 'PATCH' | 'DELETE';
-  /** The pieces of a generator are taken as fast as the connection accepts them. */
-  readonly body?: string | Uint8Array | Generator<Uint8Array>;
+  readonly body?: string | Uint8Array;
   /** In addition to those of the client. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
@@ -169,9 +164,7 @@ export class HttpClient {
   /** An idle connection does not keep the process alive. */
   private pool(isSecure: boolean): http.Agent {
     const options = { keepAlive: true, timeout: IDLE_MS };
-    const { tunnels } = this.options;
     const scheme = isSecure ? 'https' : 'http';
-    if (tunnels !== undefined) return (this.pools[scheme] ??= createProxyAgent(tunnels, scheme, options));
     return (this.pools[scheme] ??= isSecure ? new https.Agent(options) : new http.Agent(options));
   }
 
@@ -180,14 +173,14 @@ export class HttpClient {
     { method = 'GET', body, headers: own, signal, isFrequent = false }: AbortableRequest,
     routed: RoutedOptions,
   ): Promise<http.IncomingMessage> {
-    const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup, socketPath, tunnels } = this.options;
+    const { tls: pem, serverName, acceptsAnyCertificate, headers, lookup, socketPath } = this.options;
     const isSecure = /^https:/i.test(url);
     return new Promise((resolve, reject) => {
       let wasConnected = false;
       let wasSent = false;
       const fail = (cause: unknown): void =>
         reject(new NoAnswerError(describeFailure(cause, pem?.certificate ?? null), wasSent, cause, wasConnected));
-      const agent = (isFrequent || tunnels !== undefined) && this.pool(isSecure);
+      const agent = isFrequent && this.pool(isSecure);
       const options = {
         method,
         agent,
@@ -210,19 +203,14 @@ export class HttpClient {
           : http.request(url, options);
         request.once('socket', (socket) => {
           noteOwnSocket(socket);
-          wasConnected = request.reusedSocket || tunnels !== undefined;
-          wasSent = request.reusedSocket || (wasConnected && !isSecure);
+          wasConnected = wasSent = request.reusedSocket;
           if (wasSent) return;
           socket.once('connect', () => (wasConnected = true));
           socket.once(isSecure ? 'secureConnect' : 'connect', () => (wasSent = true));
         });
         request.on('error', fail);
         request.once('response', resolve);
-        if (body === undefined || typeof body === 'string' || body instanceof Uint8Array) request.end(body);
-        else
-          Readable.from(body, { objectMode: false })
-            .on('error', (error) => request.destroy(error))
-            .pipe(request);
+        request.end(body);
       } catch (cause) {
         fail(cause); // The address is invalid, or the key does not match its certificate.
       }
@@ -285,7 +273,7 @@ function isTimeout(cause: unknown): boolean {
   return cause instanceof Error && (cause.name === 'TimeoutError' || cause.name === 'AbortError');
 }
 
-function describeFailure(cause: unknown, own: string | null = null): string {
+export function describeFailure(cause: unknown, own: string | null = null): string {
   if (!(cause instanceof Error)) return String(cause);
   if (isTimeout(cause)) return 'no answer in time';
   const { code = '' } = cause as NodeJS.ErrnoException;

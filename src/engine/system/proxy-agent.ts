@@ -1,10 +1,13 @@
-// Leads the connections of Node's HTTP client through tunnels of a proxy (RFC 9110, section 9.3.6).
-import http from 'node:http';
-import https from 'node:https';
-import type { Duplex } from 'node:stream';
-import tls from 'node:tls';
+// Leads connections through tunnels of an HTTP proxy (RFC 9110, section 9.3.6).
+import { EventEmitter } from 'node:events';
+import type { ClientRequest } from 'node:http';
+import type { AgentOptions } from 'node:https';
+import type { Socket } from 'node:net';
+import { HttpsProxyAgent } from 'https-proxy-agent';
 import type { HttpProxy } from './proxy-variables.ts';
-import { joinAddress } from './route.ts';
+import { joinAddress, splitAddress } from './route.ts';
+
+type Target = Parameters<HttpsProxyAgent<string>['connect']>[1];
 
 /** The proxy has opened no tunnel, so nothing has reached the server. */
 export class NoTunnelError extends Error {
@@ -18,56 +21,41 @@ export class NoTunnelError extends Error {
   }
 }
 
-export interface Tunnels {
-  readonly proxy: HttpProxy;
-  /** The time that the proxy gets to open one. */
-  readonly timeoutMs: number;
-  /** The authorities for a proxy that speaks TLS itself, or null for those of Node. */
-  readonly ca: string | null;
-}
-
 /** Plain HTTP takes a tunnel too, so that the proxy neither answers from a cache nor changes what was signed. */
-export function createProxyAgent(tunnels: Tunnels, scheme: 'http' | 'https', options: https.AgentOptions): http.Agent {
-  const agent = scheme === 'https' ? new https.Agent(options) : new http.Agent(options);
-  const createConnection = (target: tls.ConnectionOptions, done: (error: unknown, socket?: Duplex) => void): void => {
-    openTunnel(tunnels, joinAddress(target.host ?? '', Number(target.port)))
-      .then((socket) => (scheme === 'https' ? tls.connect({ ...target, socket }) : socket))
-      .then((socket) => done(null, socket), done);
-  };
-  return Object.assign(agent, { createConnection });
+export class TunnelAgent extends HttpsProxyAgent<string> {
+  /**
+   * @param openingMs The time that the proxy gets to open a tunnel.
+   * @param options Those for TLS apply both to the proxy and to the server.
+   * @throws {NoTunnelError} If the proxy has no valid URL.
+   */
+  constructor({ origin, authorization }: HttpProxy, openingMs: number, options: AgentOptions = {}) {
+    if (origin === null) throw new NoTunnelError('its value is not the URL of an HTTP proxy');
+    // The package would log a login in the URL under DEBUG.
+    const headers = authorization === null ? {} : { 'Proxy-Authorization': authorization };
+    super(origin, { ...options, headers, noDelay: true, timeout: openingMs });
+    Object.assign(this.options, options);
+  }
+
+  /** The package would replay a refusal of the proxy as the answer of the server. */
+  override async connect(request: ClientRequest, target: Target): Promise<Socket> {
+    const startedAtMs = performance.now();
+    let status: number | null = null;
+    request.once('proxyConnect', ({ statusCode }: { statusCode: number }) => (status = statusCode));
+    const socket = await super.connect(request, target).catch(({ code }: NodeJS.ErrnoException) => {
+      if (status !== null) return null;
+      // The package's error for a timeout has no code. A timer can fire slightly early.
+      const isLate = code === undefined && performance.now() - startedAtMs > 0.9 * (this.connectOpts.timeout ?? 0);
+      if (isLate) throw new NoTunnelError('it opened no tunnel in time', null, true);
+      throw new NoTunnelError(`the connection to it failed (${code ?? 'no answer in HTTP'})`);
+    });
+    if (socket !== null && status === 200) return socket;
+    const address = joinAddress(target.host ?? '', target.port);
+    throw new NoTunnelError(`it opened no tunnel to ${address} (HTTP ${status})`, status);
+  }
 }
 
-export function openTunnel(
-  { proxy: { origin, authorization }, timeoutMs, ca }: Tunnels,
-  address: string,
-): Promise<Duplex> {
-  if (origin === null) return Promise.reject(new NoTunnelError('its value is not the URL of an HTTP proxy'));
-  return new Promise((resolve, reject) => {
-    const headers = { host: address, ...(authorization !== null && { 'proxy-authorization': authorization }) };
-    const options = { method: 'CONNECT', path: address, headers, agent: false };
-    const request = origin.startsWith('https:')
-      ? https.request(origin, { ...options, ...trustOnly(origin, ca) })
-      : http.request(origin, options);
-    const timer = setTimeout(() => {
-      reject(new NoTunnelError('it opened no tunnel in time', null, true));
-      request.destroy();
-    }, timeoutMs);
-    request.on('error', ({ code = 'no code' }: NodeJS.ErrnoException) => {
-      clearTimeout(timer);
-      reject(new NoTunnelError(`the connection to it failed (${code})`));
-    });
-    request.once('connect', ({ statusCode = 0 }, socket) => {
-      clearTimeout(timer);
-      if (statusCode >= 200 && statusCode < 300) return resolve(socket.setNoDelay(true));
-      socket.destroy();
-      reject(new NoTunnelError(`it opened no tunnel to ${address} (HTTP ${statusCode})`, statusCode));
-    });
-    request.end();
-  });
-}
-
-/** Node would otherwise expect the name in the header Host, which is that of the server behind the proxy. */
-function trustOnly(origin: string, ca: string | null): https.RequestOptions {
-  const { hostname } = new URL(origin);
-  return { servername: /^[\d.]+$|:/.test(hostname) ? '' : hostname, rejectUnauthorized: true, ...(ca && { ca }) };
+/** Returns a bare connection. @throws {NoTunnelError} */
+export async function openTunnel(proxy: HttpProxy, address: string, openingMs: number): Promise<Socket> {
+  const target = { ...splitAddress(address), secureEndpoint: false as const };
+  return await new TunnelAgent(proxy, openingMs).connect(new EventEmitter() as ClientRequest, target);
 }

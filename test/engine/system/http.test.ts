@@ -35,19 +35,6 @@ describe('HttpClient', () => {
       },
     );
 
-  it('sends the pieces of a generator as one body', async () => {
-    const echo = await localHttp((body) => body);
-    function* pieces(): Generator<Uint8Array> {
-      yield* [Buffer.from('one '), Buffer.from('two')];
-    }
-    try {
-      const { body } = await new HttpClient().ask(echo.url, { method: 'PUT', body: pieces(), timeoutMs: 30_000 });
-      assert.equal(body, 'one two');
-    } finally {
-      echo.close();
-    }
-  });
-
   it('knows that a request on a shared connection may have arrived', async () => {
     const [client, request] = [new HttpClient(), { timeoutMs: 30_000, isFrequent: true }];
     await client.ask(url, request);

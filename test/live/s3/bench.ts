@@ -4,7 +4,6 @@ import { AwsClient } from 'aws4fetch';
 import { InspectorError } from '../../../src/engine/errors.ts';
 import { type ObjectStore, readObject } from '../../../src/engine/workflows/repository/object-store.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
-import { readElement } from '../../../src/engine/workflows/repository/s3/xml.ts';
 import { FaultyProxy } from '../../helpers/faulty-proxy.ts';
 import { readPage } from '../../helpers/manual.ts';
 import { Minio, minioMissing } from '../../helpers/minio.ts';
@@ -59,11 +58,12 @@ export async function limitTo({ env, address }: Minio, policy: string): Promise<
   const body = String(new URLSearchParams({ Action: 'AssumeRole', Version: '2011-06-15', Policy: policy }));
   const headers = { 'content-type': 'application/x-www-form-urlencoded' };
   const xml = await (await sts.fetch(`http://${address}/`, { method: 'POST', headers, body })).text();
+  const readElement = (name: string) => new RegExp(`<${name}>(.*?)<`).exec(xml)![1]!;
   return {
     ...env,
-    AWS_ACCESS_KEY_ID: readElement(xml, 'AccessKeyId'),
-    AWS_SECRET_ACCESS_KEY: readElement(xml, 'SecretAccessKey'),
-    AWS_SESSION_TOKEN: readElement(xml, 'SessionToken'),
+    AWS_ACCESS_KEY_ID: readElement('AccessKeyId'),
+    AWS_SECRET_ACCESS_KEY: readElement('SecretAccessKey'),
+    AWS_SESSION_TOKEN: readElement('SessionToken'),
   };
 }
 

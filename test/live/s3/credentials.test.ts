@@ -146,6 +146,14 @@ describe('the credentials for S3, from stand-ins for the services of AWS', () =>
     [() => profile(`role_arn = ${ROLE}\nsource_profile = p`), EXIT.usage, /cycle/],
     [() => profile(`role_arn = ${ROLE}\nmfa_serial = 1`), EXIT.usage, /MFA/],
     [() => profile(`role_arn = ${ROLE}\ncredential_source = Ec2InstanceMetadata`), EXIT.usage, /assume its role/],
+    [() => profile(`role_arn = ${ROLE}\n${keyLines()}`), EXIT.usage, /does not name one source/],
+    [() => ({ ...byContainer(), ...profile(keyLines().toUpperCase()) }), EXIT.usage, /incomplete keys/],
+    [() => ({ ...byContainer(), AWS_SHARED_CREDENTIALS_FILE: directory }), EXIT.usage, /directory/],
+    [
+      () => profile(`role_arn = ${ROLE}\nsource_profile = q\n[profile q]\ncredential_process = cat; exit 4`),
+      EXIT.unreachable,
+      /profile q ended with exit code 4/,
+    ],
     [() => profile('sso_session = company'), EXIT.usage, /browser/],
     [() => profile('credential_process = /nonexistent hidden'), EXIT.usage, /cannot be started/],
     [() => profile('credential_process = echo hidden'), EXIT.usage, /format/],
@@ -179,6 +187,10 @@ describe('the credentials for S3, from stand-ins for the services of AWS', () =>
         execFileSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', ...program], { stdio: 'pipe' });
       });
       const byInstance = () => ({ AWS_EC2_METADATA_DISABLED: 'false' });
+      const byRoleOfInstance = () => ({
+        ...byInstance(),
+        ...profile(`role_arn = ${ROLE}\ncredential_source = Ec2InstanceMetadata`),
+      });
 
       async function runTool(verb: string[], env: Env): Promise<Envelope<unknown> & { stderr: string }> {
         const words = [...program.slice(1), 'snapshot', ...verb, '--repo', `s3://backups/${bench.prefix}`, '--json'];
@@ -186,13 +198,14 @@ describe('the credentials for S3, from stand-ins for the services of AWS', () =>
         return { ...(JSON.parse(stdout) as Envelope<unknown>), stderr };
       }
 
-      const sources = Object.entries({ byProcess, byRole, byWebIdentity, byContainer, byInstance });
-      for (const [name, configure] of build === 'bundle' ? sources : sources)
+      const sources = Object.entries({ byProcess, byRole, byWebIdentity, byContainer, byInstance, byRoleOfInstance });
+      for (const [name, configure] of sources)
         it(`are found ${name}, on the reading thread and on the main thread`, async () => {
           for (const verb of [['list'], ['prune', '--keep', '1']]) {
             const { exit, stderr } = await runTool(verb, configure());
             const expected = await runTool(verb, bench.minio.env);
             assert.deepEqual([exit, stderr], [expected.exit, expected.stderr]);
+            assert.doesNotMatch(stderr, /Warning/);
           }
           assert.ok(bench.proxy.matching(/list-type/).length >= 2);
         });

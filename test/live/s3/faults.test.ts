@@ -3,6 +3,7 @@ import crypto from 'node:crypto';
 import { EXIT } from '../../../src/engine/errors.ts';
 import { sleep } from '../../../src/engine/system/wait.ts';
 import type { Fault } from '../../helpers/faulty-proxy.ts';
+import { until } from '../../helpers/until.ts';
 import { failure, LARGE, listNames, putAll, read, useMinio } from './bench.ts';
 
 const IMPATIENT = { RAFT_INSPECTOR_S3_TIMEOUT: '2s' };
@@ -140,9 +141,10 @@ describe('the S3 store behind a faulty proxy', () => {
     });
 
     it('reject a range that leaves a gap', async () => {
-      bench.proxy.on(/^GET/, sendOnly(2 * MIB)).on(/^GET/, (exchange) => {
-        exchange.request.headers.range = `bytes=${3 * MIB}-`;
-        return exchange.pass();
+      bench.proxy.on(/^GET/, sendOnly(2 * MIB)).on(/^GET/, async (exchange) => {
+        const { headers } = await exchange.forward();
+        const range = `bytes ${3 * MIB}-${4 * MIB - 1}/${4 * MIB}`;
+        exchange.send({ status: 206, headers: { ...headers, 'content-range': range }, body: first.subarray(3 * MIB) });
       });
       assert.ok((await read(bench.open(), 'a'))?.equals(first));
       assert.equal(bench.proxy.seen.length, 3);
@@ -182,6 +184,8 @@ describe('the S3 store behind a faulty proxy', () => {
       'is empty': rewrite(/.*/s, ''),
       'does not say whether it is the last': rewrite(/<IsTruncated>.*?<\/IsTruncated>/, ''),
       'is truncated without a token': rewrite(/<IsTruncated>false/, '<IsTruncated>true'),
+      'says it with no word': rewrite(/(?<=<IsTruncated>)false/, ''),
+      'is longer than any real one': rewrite(/<Name>/, `${' '.repeat(9 * MIB)}<Name>`),
       'has an entry without a size': rewrite(/<Size>\d+/, '<Size>'),
     }))
       it(`repeat a page that ${name}, and never take it for complete`, async () => {
@@ -200,7 +204,8 @@ describe('the S3 store behind a faulty proxy', () => {
       bench.proxy
         .on(/uploads=/, sendOnly(50))
         .on(/partNumber=2/, (exchange) => exchange.cut())
-        .on(COMPLETE, (exchange) => exchange.reject(200, 'InternalError'));
+        .on(COMPLETE, (exchange) => exchange.send({ status: 200, body: '<Error><Code>SlowDown</Code></Error>\n' }))
+        .on(COMPLETE, (exchange) => exchange.send({ status: 200, body: '<html>Sign in</html>' }));
       await bench.open().put('a', [LARGE]);
       assert.ok((await read(bench.direct, 'a'))?.equals(LARGE));
       assert.equal(bench.proxy.matching(/partNumber=1/).length, 1);
@@ -231,7 +236,7 @@ describe('the S3 store behind a faulty proxy', () => {
       const broken = new Error('the snapshot broke off');
       async function* content(): AsyncGenerator<Buffer> {
         yield LARGE;
-        assert.equal(await countOpenUploads(), 1);
+        await until('an open upload', async () => (await countOpenUploads()) === 1);
         throw broken;
       }
       await assert.rejects(bench.open().put('a', content()), (error) => error === broken);

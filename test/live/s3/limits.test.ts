@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { EXIT } from '../../../src/engine/errors.ts';
+import type { Fault } from '../../helpers/faulty-proxy.ts';
 import { failure, putAll, read, useMinio } from './bench.ts';
 
 describe('the errors of a bucket with limits', () => {
@@ -19,6 +20,30 @@ describe('the errors of a bucket with limits', () => {
     const error = await failure(read(bench.open(), 'snapshots/1'), EXIT.unreachable);
     assert.match(error.message, /snapshots\/1 is archived/);
     assert.equal(bench.proxy.seen.length, 1);
+  });
+
+  it('list an object as archived until it has been brought back', async () => {
+    await putAll(bench.direct, ['log/cold', 'log/thawed', 'log/thawing']);
+    let knowsRestores = true;
+    const answerAsGlacier: Fault = async (exchange) => {
+      const isAsked = exchange.request.headers['x-amz-optional-object-attributes'] === 'RestoreStatus';
+      if (isAsked && !knowsRestores) return exchange.reject(501, 'NotImplemented');
+      const reply = await exchange.forward();
+      const status = (key: string, end: string) =>
+        `${key}<RestoreStatus><IsRestoreInProgress>${end === 'ing'}</IsRestoreInProgress></RestoreStatus>`;
+      const cold = String(reply.body).replaceAll('STANDARD', 'GLACIER');
+      exchange.send({ ...reply, body: isAsked ? cold.replaceAll(/thaw(ed|ing)<\/Key>/g, status) : cold });
+    };
+    const listArchived = async () => {
+      const names: string[] = [];
+      for await (const { name, isArchived } of bench.open().list('log')) if (isArchived) names.push(name);
+      return names;
+    };
+    assert.deepEqual([await listArchived(), bench.proxy.seen.length], [[], 1]);
+    bench.proxy.on(/list-type/, answerAsGlacier, Infinity);
+    assert.deepEqual(await listArchived(), ['log/cold', 'log/thawing']);
+    knowsRestores = false;
+    assert.equal((await listArchived()).length, 3);
   });
 
   for (const [status, code] of [

@@ -10,6 +10,7 @@ import tls from 'node:tls';
 import { EXIT } from '../../../src/engine/errors.ts';
 import { ChildServer } from '../../../src/engine/live/servers/child-server.ts';
 import { issueMember, makeAuthority } from '../../../src/engine/raft/adapters/certificates.ts';
+import { openProxyHop } from '../../../src/engine/sites/kubernetes/proxy-hop.ts';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
 import { until } from '../../helpers/lab.ts';
 import { programMissing, skipWithout } from '../../helpers/skip-without.ts';
@@ -142,6 +143,13 @@ describe('a bucket behind tinyproxy', () => {
     await assertWorks({ ...secure, HTTPS_PROXY: proxyUrl(), NO_PROXY: `example.test,${HOST}` });
     assert.equal(countTunnels(), before);
     await assertWorks({ ...secure, HTTPS_PROXY: proxyUrl() });
+    assert.ok(countTunnels() > before);
+  });
+
+  it('shares its tunnels with the hop that kubectl takes', async () => {
+    const hop = await openProxyHop(proxyUrl(), `http://${HOST}:${bench.proxy.port}`);
+    const before = countTunnels();
+    await assertWorks({ AWS_ENDPOINT_URL_S3: `http://${hop.address}` }).finally(() => hop.close());
     assert.ok(countTunnels() > before);
   });
 

@@ -66,6 +66,21 @@ describe('the S3 store on MinIO', () => {
     assert.deepEqual(await listNames(store, 'log'), names.slice(999));
   });
 
+  it('sends MD5 as its only checksum, and nothing that only AWS knows', async () => {
+    const store = bench.open();
+    await store.put('log/large', [LARGE]);
+    await putAll(store, ['log/small']);
+    await read(store, 'log/small');
+    await store.remove(await listNames(store, 'log'));
+    for (const exchange of bench.proxy.seen) {
+      const { line, request } = exchange;
+      assert.doesNotMatch(`${line} ${Object.keys(request.headers)}`, /x-id|checksum|trailer|expect|encoding|optional/);
+      const body = await exchange.readBody();
+      if (body.length > 0) assert.equal(request.headers['content-md5'], crypto.hash('md5', body, 'base64'), line);
+    }
+    assert.equal(bench.proxy.seen.length, 8);
+  });
+
   it('reports that a versioned bucket keeps what was removed', async () => {
     await bench.minio.ask('PUT', '/versioned');
     await bench.minio.ask('PUT', '/versioned?versioning', VERSIONING);
@@ -135,7 +150,8 @@ describe('the S3 store on MinIO', () => {
   });
 
   it('names the right region', async () => {
-    const { hint } = await failure(bench.open({ AWS_REGION: 'eu-west-1' }).get('a'), EXIT.unreachable);
+    const { hint } = await failure(bench.open({ AWS_REGION: 'our_site.1' }).get('a'), EXIT.unreachable);
+    assert.match(bench.proxy.seen[0]?.request.headers.authorization ?? '', /\/our_site\.1\/s3\//);
     assert.equal(hint, 'Set AWS_REGION to us-east-1');
   });
 

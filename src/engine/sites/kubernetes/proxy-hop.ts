@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import { listenPrivately, type PrivateListener } from '../../system/private-listener.ts';
-import { openTunnel } from '../../system/proxy-agent.ts';
 import { findProxy } from '../../system/proxy-variables.ts';
 import { addressOf, splitAddress } from '../../system/route.ts';
 
@@ -16,10 +15,10 @@ export function openProxyHop(proxy: string, server: string): Promise<PrivateList
   const address = addressOf(server);
   // Whether this server is exempt from the proxy has been decided already.
   const asHttp = /^socks5h?:/i.test(proxy) ? null : findProxy('https://any', { https_proxy: proxy });
-  const dial = (): Promise<Duplex> =>
+  const dial = async (): Promise<Duplex> =>
     asHttp === null
       ? dialSocks(proxy, address)
-      : openTunnel({ proxy: asHttp, timeoutMs: CONNECT_MS, ca: null }, address);
+      : (await import('../../system/proxy-agent.ts')).openTunnel(asHttp, address, CONNECT_MS);
   return listenPrivately((client) => {
     dial().then(
       (far) => {

@@ -34,7 +34,7 @@ export async function describeDestination(
     recipients: [...recipients],
   };
   if (findObjectStoreScheme(location) === null) return { ...describeFile(path.resolve(location)), ...rules };
-  const { bucketUrl, serverEncryption } = (await import('./s3/settings.ts')).readSettings(location, env);
+  const { bucketUrl, serverEncryption } = await (await import('./s3/settings.ts')).readSettings(location, env);
   return { place: location, endpoint: bucketUrl, ...rules, serverEncryption };
 }
 

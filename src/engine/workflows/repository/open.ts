@@ -6,7 +6,7 @@ import { DirectoryStore } from './directory-store.ts';
 import type { ObjectStore } from './object-store.ts';
 
 const OBJECT_STORES: Record<ObjectStoreScheme, (location: string, env: NodeJS.ProcessEnv) => Promise<ObjectStore>> = {
-  s3: async (location, env) => new (await import('./s3/store.ts')).S3Store(location, env),
+  s3: async (location, env) => (await import('./s3/store.ts')).S3Store.open(location, env),
 };
 
 export async function openRepository(location: string, env = process.env): Promise<ObjectStore> {

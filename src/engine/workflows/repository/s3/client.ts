@@ -1,181 +1,142 @@
 import crypto from 'node:crypto';
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { AwsV4Signer } from 'aws4fetch';
-import { HttpClient, type HttpRequest, NoAnswerError } from '../../../system/http.ts';
-import { NoTunnelError } from '../../../system/proxy-agent.ts';
+import { Readable } from 'node:stream';
+import { DeleteObjectCommand, S3Client } from '@aws-sdk/client-s3';
+import type { HttpRequest, HttpResponse } from '@smithy/core/protocols';
 import type { Credentials } from './credential-format.ts';
 import type { RenewingCredentials } from './credentials.ts';
-import {
-  Failure,
-  judgeNoAnswer,
-  judgeRejection,
-  malformedFailure,
-  NETWORK_HINT,
-  type Rejection,
-  silentFailure,
-  STALE_CODES,
-} from './failure.ts';
-import { judgeNoTunnel, nameProxy } from './proxy.ts';
+import { Failure, judgeRejection, malformedFailure, STALE_CODES } from './failure.ts';
 import { DEFAULT_REGION, type Settings } from './settings.ts';
+import { Transport, type Reading } from './transport.ts';
 
-/** A page of a listing has 1,000 keys of up to 1 KiB. */
-const MAX_ANSWER_BYTES = 8 << 20;
-/** S3 may take several minutes to join the parts of an upload, and sends spaces meanwhile. */
-const MAX_ANSWER_MS = 15 * 60_000;
-const PIECE_BYTES = 64 << 10;
-
-export interface Call {
-  readonly method: NonNullable<HttpRequest['method']>;
-  /** The name without the prefix. It is absent for a call about the bucket. */
-  readonly name?: string;
-  readonly query?: Readonly<Record<string, string>>;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: Uint8Array;
-  /** The server may be silent this many times as long as usual. */
-  readonly patience?: number;
+/** Any command of the SDK. */
+export interface Command<Output> {
+  readonly input: { Bucket: string | undefined; Key?: string | undefined; ServerSideEncryption?: string | undefined };
+  resolveMiddleware(...given: never[]): (call: never) => Promise<{ output: Output }>;
 }
 
-export interface Answer<Body> {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Body;
-}
-
-/** Signs and sends single attempts. Every method throws a `Failure`, and repeating it is left to the caller. */
-export class S3Client {
-  private readonly http: HttpClient;
-  private readonly signingKeys = new WeakMap<Credentials, Map<string, ArrayBuffer>>();
+/** Sends single attempts through the SDK. It throws a `Failure`, and repeating it is left to the caller. */
+export class BucketClient {
+  private readonly transport: Transport;
+  private last: { settings: Settings; credentials: Credentials; sdk: S3Client } | null = null;
 
   constructor(
     public settings: Settings,
     private readonly credentials: RenewingCredentials,
+    env: NodeJS.ProcessEnv,
   ) {
-    const { ca, proxies, silenceMs: timeoutMs } = settings;
-    const tls = ca === null ? null : { ca, certificate: null, key: null };
-    const tunnels = proxies.s3 && { proxy: proxies.s3, timeoutMs, ca };
-    this.http = new HttpClient({ tls, ...(tunnels && { tunnels }) });
+    this.transport = new Transport(settings, env);
   }
 
-  /** @param root The element that a complete answer ends with. S3 can also report an error with the status 200. */
-  async ask(call: Call, root?: string): Promise<Answer<string>> {
-    const opened = await this.open(call);
-    const answer = { ...opened, body: await readText(opened.body) };
-    if (root !== undefined && answer.body.includes(`</${root}>`)) return answer;
-    const isError = /^\s*(?:<\?[^>]*>\s*)?<Error[ >]/.test(answer.body);
-    if (isError) throw judgeRejection({ ...answer, request: describeCall(call) }, this.settings);
-    if (root === undefined) return answer;
-    throw malformedFailure('its answer is incomplete, or not that of an S3 server');
+  /** The part of a command that names an object. */
+  locate(name: string): { Bucket: string; Key: string } {
+    return { Bucket: this.settings.bucket, Key: this.settings.prefix + name };
   }
 
-  /** Returns a successful answer, whose body the caller has to read or discard. */
-  async open(call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+  async send<Output>(command: Command<Output>, reading: Reading = {}): Promise<Output> {
     const used = await this.credentials.get();
-    const openAs = (credentials: Credentials) =>
-      this.openAs(credentials, call).catch((error: unknown) =>
-        Promise.reject(nameProxy(error, this.settings.proxies.s3)),
+    const sendAs = (credentials: Credentials) =>
+      this.sendAs(credentials, command, reading).catch((error: unknown) =>
+        Promise.reject(this.transport.explain(error)),
       );
     try {
-      return await openAs(used);
+      return await sendAs(used);
     } catch (error) {
       if (!(error instanceof Failure) || !STALE_CODES.has(error.facts.code ?? '')) throw error;
       const renewed = await this.credentials.replace(used);
       if (renewed === null) throw error;
-      return await openAs(renewed);
+      return await sendAs(renewed);
     }
   }
 
   /** Servers reject a wrong region in many ways, so any rejection counts. A region that works is kept. */
-  private async openAs(credentials: Credentials, call: Call): Promise<Answer<AsyncGenerator<Buffer>>> {
+  private async sendAs<Output>(credentials: Credentials, command: Command<Output>, reading: Reading): Promise<Output> {
+    const sendIn = (settings: Settings) =>
+      (this.findSdk(settings, credentials).send(command as never, reading as object) as Promise<Output>).catch(
+        (error: unknown) => Promise.reject(judgeSdkError(error, command, settings, credentials)),
+      );
     const { settings } = this;
     try {
-      return await this.openIn(settings, credentials, call);
+      return await sendIn(settings);
     } catch (error) {
       const region = isRejection(error) ? (error.facts.region ?? DEFAULT_REGION) : settings.region;
-      const other = region === settings.region ? undefined : settings.inRegion?.(region);
+      const other = region === settings.region ? undefined : await settings.inRegion?.(region);
       if (other === undefined) throw error;
-      const answer = await this.openIn(other, credentials, call).catch((again: unknown) => {
-        throw isRejection(again) ? error : again;
-      });
+      const answer = await sendIn(other).catch((again: unknown) => Promise.reject(isRejection(again) ? error : again));
       this.settings = other;
       return answer;
     }
   }
 
-  private async openIn(
-    settings: Settings,
-    credentials: Credentials,
-    call: Call,
-  ): Promise<Answer<AsyncGenerator<Buffer>>> {
-    const response = await this.send(settings, credentials, call);
-    const { statusCode: status = 0, headers } = response;
-    const chunks = readChunks(response, this.settings.silenceMs * (call.patience ?? 1));
-    if (status < 300) return { status, headers, body: chunks };
-    let body = await readText(chunks);
-    // Some servers quote the request in their errors.
-    for (const secret of [credentials.sessionToken, credentials.secretAccessKey])
-      if (secret) body = body.replace(/(?<=<Message>)[^<]*/, (text) => text.replaceAll(secret, '[secret]'));
-    throw judgeRejection({ status, headers, body, request: describeCall(call) }, settings);
-  }
-
-  private async send(settings: Settings, credentials: Credentials, call: Call): Promise<IncomingMessage> {
-    const { url, headers } = await this.sign(settings, credentials, call);
-    const { method, body = new Uint8Array() } = call;
-    const silenceMs = this.settings.silenceMs * (call.patience ?? 1);
-    const silence = new AbortController();
-    const startedAtMs = performance.now();
-    let timer: NodeJS.Timeout | undefined;
-    let isWaiting = true;
-    const allow = (ms: number): void => {
-      clearTimeout(timer);
-      if (isWaiting) timer = setTimeout(() => silence.abort(), ms);
-    };
-    function* pieces(): Generator<Uint8Array> {
-      for (let at = 0; at < body.length; at += PIECE_BYTES) {
-        allow(silenceMs);
-        yield body.subarray(at, at + PIECE_BYTES);
-      }
-      // The last pieces are still in buffers, which a slow link takes longer to empty.
-      allow(silenceMs + performance.now() - startedAtMs);
-    }
-    allow(silenceMs);
-    try {
-      const sent = body.length > PIECE_BYTES ? pieces() : body;
-      return await this.http.open(url, { method, body: sent, headers, signal: silence.signal, isFrequent: true });
-    } catch (error) {
-      if (!(error instanceof NoAnswerError)) throw error;
-      throw error.cause instanceof NoTunnelError ? judgeNoTunnel(error.cause) : judgeNoAnswer(error, this.settings);
-    } finally {
-      isWaiting = false;
-      clearTimeout(timer);
-    }
-  }
-
-  private async sign(settings: Settings, credentials: Credentials, { method, name, query = {}, headers, body }: Call) {
-    const { bucketUrl, prefix, region } = settings;
-    const path = name === undefined ? '' : `/${(prefix + name).split('/').map(encodeURIComponent).join('/')}`;
-    const search = Object.entries(query).map(([key, value]) => `${key}=${encodeURIComponent(value)}`);
-    const url = `${bucketUrl}${path}${search.length === 0 ? '' : `?${search.join('&')}`}`;
-    // With these, the server rejects a body that was damaged on the way. Object lock and DeleteObjects require the MD5.
-    const digests = {
-      'x-amz-content-sha256': crypto.hash('sha256', body ?? '', 'hex'),
-      ...(body && { 'content-md5': crypto.hash('md5', body, 'base64'), 'content-length': String(body.length) }),
-    };
-    const cache = this.signingKeys.get(credentials) ?? new Map<string, ArrayBuffer>();
-    this.signingKeys.set(credentials, cache);
-    const { accessKeyId, secretAccessKey, sessionToken } = credentials;
-    const signing = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }), region, cache };
-    const request = { method, url, headers: { ...headers, ...digests } };
-    const signed = await new AwsV4Signer({ ...signing, ...request, service: 's3' }).sign();
-    return { url, headers: Object.fromEntries(signed.headers) };
+  private findSdk(settings: Settings, credentials: Credentials): S3Client {
+    if (this.last?.settings !== settings || this.last.credentials !== credentials)
+      this.last = { settings, credentials, sdk: createSdk(settings, credentials, this.transport) };
+    return this.last.sdk;
   }
 }
 
-function describeCall({ method, name, headers }: Call): Rejection['request'] {
-  return {
-    name: name ?? 'an object',
-    isRemoval: method === 'DELETE',
-    isEncrypted: headers?.['x-amz-server-side-encryption'] !== undefined,
+/** States every option that matters, because the SDK would take the others from the environment and the profile. */
+function createSdk({ bucketUrl, region }: Settings, credentials: Credentials, transport: Transport): S3Client {
+  const { expiration: _renewedElsewhere, ...keys } = credentials;
+  const authSchemes = [{ name: 'sigv4', signingName: 's3', signingRegion: region, properties: {} }];
+  const sdk = new S3Client({
+    credentials: keys,
+    requestHandler: transport.forSdk,
+    // The SDK's rules for endpoints reject the names that other servers give to regions and buckets.
+    endpointProvider: () => ({ url: new URL(bucketUrl), properties: { authSchemes } }),
+    endpoint: bucketUrl,
+    region: DEFAULT_REGION,
+    useFipsEndpoint: false,
+    useDualstackEndpoint: false,
+    authSchemePreference: ['sigv4'],
+    // The mode `auto` would ask the metadata service for the region.
+    defaultsMode: 'standard',
+    retryMode: 'standard',
+    maxAttempts: 1,
+    // Backups are named by this machine's clock, so a wrong one has to show.
+    disableClockSkewCorrection: true,
+    expectContinueHeader: false,
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+  });
+  // It would describe this machine to the server, and search the disk for that.
+  sdk.middlewareStack.remove('getUserAgentMiddleware');
+  sdk.middlewareStack.add(
+    (next) => (call) => {
+      fitOtherStores(call.request as HttpRequest);
+      return next(call);
+    },
+    { step: 'build', priority: 'low' },
+  );
+  return sdk;
+}
+
+/** Object Lock and DeleteObjects require a checksum, and MD5 is the only one that all stores accept. */
+function fitOtherStores({ headers, query, body }: HttpRequest): void {
+  delete headers['x-amz-checksum-crc32'];
+  delete headers['x-amz-sdk-checksum-algorithm'];
+  if (body !== undefined) headers['content-md5'] = crypto.hash('md5', body as string | Uint8Array, 'base64');
+  // It only names the command, and is no part of S3's API.
+  delete query['x-id'];
+}
+
+function judgeSdkError(error: unknown, command: Command<unknown>, settings: Settings, used: Credentials): unknown {
+  const { $response, Code, Region, message } = error as Error & Record<string, unknown> & { $response?: HttpResponse };
+  if ($response === undefined) return error;
+  const { statusCode: status, headers } = $response;
+  if ($response.body instanceof Readable) $response.body.destroy();
+  if (status < 300) return malformedFailure('its answer is incomplete, or not that of an S3 server');
+  const code = typeof Code === 'string' ? Code : '';
+  let said = code === '' || message === 'UnknownError' ? '' : message;
+  // Some servers quote the request in their errors.
+  for (const secret of [used.sessionToken, used.secretAccessKey])
+    if (secret) said = said.replaceAll(secret, '[secret]');
+  const request = {
+    name: command.input.Key?.slice(settings.prefix.length) ?? 'an object',
+    isRemoval: command instanceof DeleteObjectCommand,
+    isEncrypted: command.input.ServerSideEncryption !== undefined,
   };
+  const region = headers['x-amz-bucket-region'] ?? (typeof Region === 'string' ? Region : '');
+  return judgeRejection({ status, code, message: said, region, date: headers['date'] ?? '', request }, settings);
 }
 
 function isRejection(error: unknown): error is Failure {
@@ -184,45 +145,4 @@ function isRejection(error: unknown): error is Failure {
     error.facts.isTransient !== true &&
     [301, 400, 401, 403].includes(error.facts.status ?? 0)
   );
-}
-
-/** Ends a body that is not needed. A generator cleans up only after it has started. */
-export async function discard(body: AsyncGenerator<Buffer>): Promise<void> {
-  await body.next().catch(() => null);
-  await body.return(undefined);
-}
-
-/** Only the time spent waiting for the server counts as silence, and not the time that the reader takes. */
-async function* readChunks(response: IncomingMessage, silenceMs: number): AsyncGenerator<Buffer> {
-  let isSilent = false;
-  const watch = (): NodeJS.Timeout =>
-    setTimeout(() => {
-      isSilent = true;
-      response.destroy(new Error('silence'));
-    }, silenceMs);
-  let timer = watch();
-  try {
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      clearTimeout(timer);
-      yield chunk;
-      timer = watch();
-    }
-  } catch {
-    if (isSilent) throw silentFailure('its answer stalled');
-    throw new Failure('its answer broke off', NETWORK_HINT, { isTransient: true });
-  } finally {
-    clearTimeout(timer);
-  }
-}
-
-async function readText(chunks: AsyncIterable<Buffer>): Promise<string> {
-  const endsAtMs = performance.now() + MAX_ANSWER_MS;
-  const held: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of chunks) {
-    held.push(chunk);
-    if ((bytes += chunk.length) > MAX_ANSWER_BYTES) throw malformedFailure('its answer is too long');
-    if (performance.now() > endsAtMs) throw silentFailure('its answer does not end');
-  }
-  return Buffer.concat(held).toString('utf8');
 }

@@ -1,5 +1,4 @@
 import { UsageError } from '../../../errors.ts';
-import { isRecord, tryParseJson } from '../../../model/is-record.ts';
 
 export interface Credentials {
   readonly accessKeyId: string;
@@ -25,22 +24,5 @@ export function checkCredentials(source: string, id: unknown, secret: unknown, t
   throw new UsageError(
     `the credentials from ${source} are incomplete or malformed`,
     'Check that there is an access key id and a secret access key, and that no value contains a line break',
-  );
-}
-
-/** Parses the JSON of a `credential_process` or of a container's endpoint. @throws {UsageError} */
-export function parseCredentials(source: string, text: string, version?: 1): Credentials {
-  const fields = tryParseJson(text);
-  if (isRecord(fields) && (version === undefined || fields['Version'] === version)) {
-    const { AccessKeyId, SecretAccessKey, SessionToken, Token, Expiration } = fields;
-    const keys = checkCredentials(source, AccessKeyId, SecretAccessKey, SessionToken ?? Token);
-    if (!Expiration) return keys;
-    const expiresAtMs = typeof Expiration === 'string' ? Date.parse(Expiration) : NaN;
-    if (!Number.isNaN(expiresAtMs)) return { ...keys, expiration: new Date(expiresAtMs) };
-  }
-  throw new UsageError(
-    `${source} did not return credentials in AWS's format`,
-    `Check that it returns JSON with ${version ? '"Version": 1, ' : ''}AccessKeyId and SecretAccessKey, ` +
-      'and any Expiration in ISO 8601',
   );
 }

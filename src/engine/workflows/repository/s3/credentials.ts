@@ -1,10 +1,28 @@
 import { UsageError } from '../../../errors.ts';
-import type { Credentials } from './credential-format.ts';
+import { checkCredentials, type Credentials } from './credential-format.ts';
 import { Failure } from './failure.ts';
+import type { Settings } from './settings.ts';
 
 /** Credentials are renewed this long before they expire, or after half of their remaining time if that is later. */
 const MARGIN_MS = 5 * 60_000;
 const RENEW_AGAIN_MS = 10_000;
+
+/** Keys in the environment come first, and need none of the SDK's providers. @throws {UsageError | Failure} */
+export async function loadCredentials(location: string, env: NodeJS.ProcessEnv, settings: Settings) {
+  const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, AWS_SESSION_TOKEN: token } = env;
+  if (id && secret) return checkCredentials('the environment', id, secret, token);
+  if (id || secret)
+    throw new UsageError(
+      `the credentials for ${location} are incomplete`,
+      'Set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    );
+  const found = await (await import('./credential-sources.ts')).loadFromProviders(env, settings);
+  if (found !== null) return found;
+  throw new UsageError(
+    `there are no credentials for ${location}`,
+    'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, set AWS_PROFILE, or give this machine a role',
+  );
+}
 
 /** Keeps credentials until they are about to expire. Calls that need new ones at the same time share one request. */
 export class RenewingCredentials {

@@ -1,6 +1,9 @@
+import type { Readable } from 'node:stream';
+import { GetObjectCommand, type GetObjectCommandOutput } from '@aws-sdk/client-s3';
 import { withAttempts } from './attempts.ts';
-import { type Answer, discard, type S3Client } from './client.ts';
+import type { BucketClient } from './client.ts';
 import { Failure, malformedFailure, NETWORK_HINT } from './failure.ts';
+import { readChunks } from './transport.ts';
 
 /** This much is read before any of it is handed on, so that a small object can be read again if it is replaced. */
 const HELD_BYTES = 1 << 20;
@@ -9,10 +12,10 @@ const HELD_BYTES = 1 << 20;
 class NotResumable extends Failure {}
 
 /** Returns null if the object does not exist. All bytes belong to one version of the object. */
-export async function downloadObject(client: S3Client, name: string): Promise<AsyncIterable<Uint8Array> | null> {
+export async function downloadObject(client: BucketClient, name: string): Promise<AsyncIterable<Uint8Array> | null> {
   for (let attempt = 1; ; attempt++) {
     try {
-      const answer = await withAttempts(client.settings, () => client.open({ method: 'GET', name }));
+      const answer = await withAttempts(client.settings, () => open(client, name));
       const download = new Download(client, name, answer);
       await download.readAhead();
       return download;
@@ -21,6 +24,10 @@ export async function downloadObject(client: S3Client, name: string): Promise<As
       if (!(error instanceof NotResumable) || attempt >= client.settings.maxAttempts) throw error;
     }
   }
+}
+
+function open(client: BucketClient, name: string, rest?: { Range: string; IfMatch: string }) {
+  return client.send(new GetObjectCommand({ ...client.locate(name), ...rest }), { isStreamed: true });
 }
 
 class Download implements AsyncIterable<Uint8Array> {
@@ -33,13 +40,13 @@ class Download implements AsyncIterable<Uint8Array> {
   private chunks: AsyncGenerator<Buffer> | null;
 
   constructor(
-    private readonly client: S3Client,
+    private readonly client: BucketClient,
     private readonly name: string,
-    { headers, body }: Answer<AsyncGenerator<Buffer>>,
+    { ETag, ContentLength, Body }: GetObjectCommandOutput,
   ) {
-    this.etag = headers.etag;
-    this.totalBytes = Number(headers['content-length']);
-    this.chunks = body;
+    this.etag = ETag;
+    this.totalBytes = ContentLength ?? NaN;
+    this.chunks = readChunks(Body as Readable, client.settings.silenceMs);
   }
 
   async readAhead(): Promise<void> {
@@ -83,15 +90,15 @@ class Download implements AsyncIterable<Uint8Array> {
     if (receivedBytes === this.totalBytes) return;
     if (etag === undefined || etag.startsWith('W/'))
       throw new NotResumable(`the download of ${name} broke off, and cannot be resumed without an ETag`, NETWORK_HINT);
-    const wanted = { range: `bytes=${receivedBytes}-`, 'if-match': etag };
-    const { status, headers, body } = await client.open({ method: 'GET', name, headers: wanted });
+    const rest = { Range: `bytes=${receivedBytes}-`, IfMatch: etag };
+    const { $metadata, ETag, ContentRange = '', Body } = await open(client, name, rest);
     // A server or a proxy may ignore either header, so the answer itself has to show what it holds.
-    let at = status === 206 ? Number(/^bytes (\d+)-/.exec(headers['content-range'] ?? '')?.[1] ?? Infinity) : 0;
-    if (headers.etag !== etag || at > receivedBytes) {
-      await discard(body);
-      throw headers.etag === etag ? malformedFailure('it sent another range than was requested') : this.replaced();
+    let at = $metadata.httpStatusCode === 206 ? Number(/^bytes (\d+)-/.exec(ContentRange)?.[1] ?? Infinity) : 0;
+    if (ETag !== etag || at > receivedBytes) {
+      (Body as Readable).destroy();
+      throw ETag === etag ? malformedFailure('it sent another range than was requested') : this.replaced();
     }
-    for await (const chunk of body) {
+    for await (const chunk of readChunks(Body as Readable, client.settings.silenceMs)) {
       const fresh = chunk.subarray(this.receivedBytes - at);
       at += chunk.length;
       if (fresh.length > 0) yield fresh;

@@ -1,7 +1,5 @@
-import type { IncomingHttpHeaders } from 'node:http';
-import type { NoAnswerError } from '../../../system/http.ts';
+import { describeFailure } from '../../../system/http.ts';
 import type { Settings } from './settings.ts';
-import { readElement } from './xml.ts';
 
 export interface FailureFacts {
   /** Selects the error that the caller of the store gets, which is an `UnreachableError` by default. */
@@ -65,9 +63,11 @@ const REGION_CODES = new Set([
 
 export interface Rejection {
   readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  /** The XML that describes the error. */
-  readonly body: string;
+  /** These four are empty if the server left them out. */
+  readonly code: string;
+  readonly message: string;
+  readonly region: string;
+  readonly date: string;
   readonly request: {
     /** How a message names the object. */
     readonly name: string;
@@ -79,13 +79,12 @@ export interface Rejection {
 
 /** Judges an error that the server reported, either by its status or inside an answer with the status 200. */
 // oxlint-disable-next-line complexity -- a flat list of error codes, of which the first match decides
-export function judgeRejection({ status, headers, body, request }: Rejection, settings: Settings): Failure {
-  const code = readElement(body, 'Code').slice(0, 64);
-  const said =
-    readElement(body, 'Message').slice(0, 300) || (code ? 'it reports an error' : 'it does not answer like S3');
+export function judgeRejection(rejection: Rejection, settings: Settings): Failure {
+  const { status, region, date, request } = rejection;
+  const code = rejection.code.slice(0, 64);
+  const said = rejection.message.slice(0, 300) || (code ? 'it reports an error' : 'it does not answer like S3');
   // AWS answers with 403 for an archived object, although no right is missing.
   const isDenied = code !== ARCHIVED_CODE && (status === 401 || status === 403 || code === 'AccessDenied');
-  const region = String(headers['x-amz-bucket-region'] ?? readElement(body, 'Region'));
   const isElsewhere = /^[\w-]{1,64}$/.test(region) && region !== settings.region;
   const fail = (hint: string, facts: FailureFacts = {}, problem = said): Failure =>
     new Failure(`${problem} (${code && `${code}, `}HTTP ${status})`, hint, {
@@ -97,7 +96,7 @@ export function judgeRejection({ status, headers, body, request }: Rejection, se
     });
 
   if (code === 'RequestTimeTooSkewed') {
-    const aheadS = Math.round((Date.now() - Date.parse(headers.date ?? '')) / 1000);
+    const aheadS = Math.round((Date.now() - Date.parse(date)) / 1000);
     const skew = `this machine's clock is ${Math.abs(aheadS)} s ${aheadS > 0 ? 'ahead of' : 'behind'} the server's`;
     return fail(CLOCK_HINT, {}, Number.isNaN(aheadS) ? said : skew);
   }
@@ -138,13 +137,12 @@ export function judgeRejection({ status, headers, body, request }: Rejection, se
 }
 
 /** Judges a request to which no answer began. */
-export function judgeNoAnswer(error: NoAnswerError, { isVirtualHost }: Settings): Failure {
-  const { code = '' } = (error.cause ?? {}) as NodeJS.ErrnoException;
+export function judgeNoAnswer(error: unknown, { isVirtualHost }: Settings): Failure {
+  const { code = '' } = error as NodeJS.ErrnoException;
   const style = isVirtualHost
     ? '. If the server lacks virtual hosts, set RAFT_INSPECTOR_S3_ADDRESSING_STYLE to path'
     : '';
-  if (error.isTimeout) return silentFailure();
-  if (error.isMismatch && !error.wasSent)
+  if (/^(?:ERR_SSL|ERR_TLS|EPROTO|UNABLE_TO_)|CERT/.test(code))
     return new Failure(
       `the TLS handshake failed (${code})`,
       `Check the scheme and the host of the endpoint, and name a private authority in AWS_CA_BUNDLE${style}`,
@@ -155,7 +153,7 @@ export function judgeNoAnswer(error: NoAnswerError, { isVirtualHost }: Settings)
     code === 'ENOTFOUND'
       ? `Check AWS_ENDPOINT_URL and AWS_REGION, and set HTTPS_PROXY if a proxy is needed${style}`
       : ENDPOINT_HINT;
-  return new Failure(error.message, hint, { isTransient: true });
+  return new Failure(describeFailure(error), hint, { isTransient: true });
 }
 
 export function silentFailure(problem = 'no answer in time'): Failure {

@@ -1,32 +1,31 @@
+import { ListObjectsV2Command, type ListObjectsV2Request } from '@aws-sdk/client-s3';
 import type { ListedObject, ListOptions } from '../object-store.ts';
 import { withAttempts } from './attempts.ts';
-import type { S3Client } from './client.ts';
-import { malformedFailure } from './failure.ts';
-import { readElement, readElements } from './xml.ts';
+import type { BucketClient } from './client.ts';
+import { Failure, malformedFailure } from './failure.ts';
 
 /** A server that passes a million deleted objects is silent for a minute or two. */
 const PATIENCE = 20;
 const ARCHIVE_CLASSES = new Set(['GLACIER', 'DEEP_ARCHIVE']);
 
 export async function* listObjects(
-  client: S3Client,
+  client: BucketClient,
   folder: string,
   after: string,
   { before, pageSize, isLong = false }: ListOptions,
 ): AsyncGenerator<ListedObject> {
-  const { prefix } = client.settings;
+  const { bucket, prefix } = client.settings;
   // S3 has no upper bound, but all names between two others share their beginning.
   const shared = before === undefined ? '' : findSharedStart(after, before);
-  const scope = { 'list-type': '2', prefix: prefix + (shared.startsWith(`${folder}/`) ? shared : `${folder}/`) };
-  let position: Record<string, string> | null = {
-    ...(after !== '' && { 'start-after': prefix + after }),
-    ...(pageSize !== undefined && { 'max-keys': String(pageSize) }),
+  const scope = { Bucket: bucket, Prefix: prefix + (shared.startsWith(`${folder}/`) ? shared : `${folder}/`) };
+  let position: Partial<ListObjectsV2Request> | null = {
+    ...(after !== '' && { StartAfter: prefix + after }),
+    MaxKeys: pageSize,
   };
   while (position !== null) {
-    const query = { ...scope, ...position };
-    const page: Page = await withAttempts(client.settings, () => readPage(client, query, isLong ? PATIENCE : 1));
+    const page: Page = await readPageWithRestores(client, { ...scope, ...position }, isLong ? PATIENCE : 1);
     yield* page.objects;
-    position = page.token === null ? null : { 'continuation-token': page.token };
+    position = page.token === null ? null : { ContinuationToken: page.token };
   }
 }
 
@@ -42,18 +41,39 @@ interface Page {
   readonly token: string | null;
 }
 
-/** Checks the whole page before any of it is used, because callers take a missing name for a missing object. */
-async function readPage(client: S3Client, query: Readonly<Record<string, string>>, patience: number): Promise<Page> {
-  const { body } = await client.ask({ method: 'GET', query, patience }, 'ListBucketResult');
-  const objects = readElements(body, 'Contents').map((item) => {
-    const [key, size] = [readElement(item, 'Key'), readElement(item, 'Size')];
-    if (!key.startsWith(query['prefix'] ?? '') || !/^\d{1,15}$/.test(size))
-      throw malformedFailure('its listing has a malformed entry');
-    const isArchived = ARCHIVE_CLASSES.has(readElement(item, 'StorageClass'));
-    return { name: key.slice(client.settings.prefix.length), bytes: Number(size), ...(isArchived && { isArchived }) };
+/**
+ * An object that was brought back from an archive keeps its class. Only a page with such a class is read again with
+ * the header that asks for restores, because another store may reject a header that it does not know.
+ */
+async function readPageWithRestores(client: BucketClient, query: ListObjectsV2Request, patience: number) {
+  const read = (asked: ListObjectsV2Request) => withAttempts(client.settings, () => readPage(client, asked, patience));
+  const page = await read(query);
+  if (!page.objects.some(({ isArchived }) => isArchived)) return page;
+  return await read({ ...query, OptionalObjectAttributes: ['RestoreStatus'] }).catch((error: unknown) => {
+    if (error instanceof Failure && [400, 403, 501].includes(error.facts.status ?? 0)) return page;
+    throw error;
   });
-  if (readElement(body, 'IsTruncated') === 'false') return { objects, token: null };
-  const token = readElement(body, 'NextContinuationToken');
-  if (token === '' || token === query['continuation-token']) throw malformedFailure('its listing does not continue');
+}
+
+function prepare(page: string): string {
+  // The SDK would read an empty size as 0, and any other word than `true` as the end of the listing.
+  if (/<Size(?!>\d{1,15}<)|<IsTruncated(?!>(?:true|false)<)/.test(page))
+    throw malformedFailure('its listing has a malformed value');
+  // These are not needed, and take much of the time of parsing.
+  return page.replaceAll(/<(LastModified|ETag)>[^<]*<\/\1>/g, '');
+}
+
+/** Checks the whole page before any of it is used, because callers take a missing name for a missing object. */
+async function readPage(client: BucketClient, query: ListObjectsV2Request, patience: number): Promise<Page> {
+  const answer = await client.send(new ListObjectsV2Command(query), { patience, prepare });
+  const objects = (answer.Contents ?? []).map(({ Key = '', Size: bytes, StorageClass = '', RestoreStatus }) => {
+    if (!Key.startsWith(query.Prefix ?? '') || bytes === undefined)
+      throw malformedFailure('its listing has a malformed entry');
+    const isArchived = ARCHIVE_CLASSES.has(StorageClass) && RestoreStatus?.IsRestoreInProgress !== false;
+    return { name: Key.slice(client.settings.prefix.length), bytes, ...(isArchived && { isArchived }) };
+  });
+  const { IsTruncated, NextContinuationToken: token } = answer;
+  if (IsTruncated === false) return { objects, token: null };
+  if (!token || token === query.ContinuationToken) throw malformedFailure('its listing does not continue');
   return { objects, token };
 }

@@ -1,9 +1,9 @@
+import { DeleteObjectCommand, DeleteObjectsCommand } from '@aws-sdk/client-s3';
 import { inParallel } from '../../../system/parallel.ts';
 import type { Removal } from '../object-store.ts';
 import { withAttempts } from './attempts.ts';
-import type { S3Client } from './client.ts';
+import type { BucketClient } from './client.ts';
 import { Failure, judgeRejection, malformedFailure } from './failure.ts';
-import { readElement, readElements, renderElement } from './xml.ts';
 
 const SINGLE_DELETES_AT_ONCE = 8;
 
@@ -11,7 +11,7 @@ const SINGLE_DELETES_AT_ONCE = 8;
 export class Remover {
   private hasBatches = true;
 
-  constructor(private readonly client: S3Client) {}
+  constructor(private readonly client: BucketClient) {}
 
   async remove(names: readonly string[]): Promise<Removal> {
     if (names.length < 2 || !this.hasBatches) return await this.removeEach(names);
@@ -32,17 +32,16 @@ export class Remover {
     const left = new Set(names.map((name) => settings.prefix + name));
     let keepsVersions = false;
     return withAttempts(settings, async () => {
-      const objects = [...left].map((key) => `<Object>${renderElement('Key', key)}</Object>`);
-      const body = Buffer.from(`<Delete>${objects.join('')}</Delete>`);
-      const answer = await this.client.ask({ method: 'POST', query: { delete: '' }, body }, 'DeleteResult');
-      for (const item of readElements(answer.body, 'Deleted')) {
-        left.delete(readElement(item, 'Key'));
-        keepsVersions ||= readElement(item, 'DeleteMarker') === 'true';
+      const Delete = { Objects: Array.from(left, (Key) => ({ Key })) };
+      const answer = await this.client.send(new DeleteObjectsCommand({ Bucket: settings.bucket, Delete }));
+      for (const { Key = '', DeleteMarker = false } of answer.Deleted ?? []) {
+        left.delete(Key);
+        keepsVersions ||= DeleteMarker;
       }
-      const failures = readElements(answer.body, 'Error').flatMap((item) => {
-        const key = readElement(item, 'Key');
+      const failures = (answer.Errors ?? []).flatMap(({ Key: key = '', Code: code = '', Message = '' }) => {
         const request = { name: 'it', isRemoval: true, isEncrypted: false };
-        const { message, hint, facts } = judgeRejection({ ...answer, body: item, request }, settings);
+        const rejection = { status: 200, code, message: Message, region: '', date: '', request };
+        const { message, hint, facts } = judgeRejection(rejection, settings);
         if (facts.code !== 'NoSuchKey') return new Failure(`${key} was not deleted: ${message}`, hint, facts);
         left.delete(key);
         return [];
@@ -66,8 +65,8 @@ export class Remover {
   /** Returns whether the server only added a delete marker. */
   private async removeOne(name: string): Promise<boolean> {
     try {
-      const { headers } = await withAttempts(this.client.settings, () => this.client.ask({ method: 'DELETE', name }));
-      return headers['x-amz-delete-marker'] === 'true';
+      const command = new DeleteObjectCommand(this.client.locate(name));
+      return (await withAttempts(this.client.settings, () => this.client.send(command))).DeleteMarker === true;
     } catch (error) {
       if (error instanceof Failure && error.facts.code === 'NoSuchKey') return false;
       throw error;

@@ -1,9 +1,9 @@
 import { isIP } from 'node:net';
+import { S3Client } from '@aws-sdk/client-s3';
 import { UsageError } from '../../../errors.ts';
 import { parseDuration } from '../../../model/measure-words.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { readPem } from '../../../system/pem-file.ts';
-import { findProxy, type HttpProxy } from '../../../system/proxy-variables.ts';
 import { type Profile, readProfile } from './profiles.ts';
 
 export const DEFAULT_REGION = 'us-east-1';
@@ -11,17 +11,12 @@ const ATTEMPTS = 5;
 const SILENT_ATTEMPTS = 3;
 const SILENCE_MS = 15_000;
 const MAX_SILENCE_MS = 3_600_000;
-/** The domains of AWS's partitions, by the beginning of a region's name, from `partitions.js` of @aws-sdk/core. */
-const DOMAINS = [
-  ['cn-', 'amazonaws.com.cn'],
-  ['eusc-', 'amazonaws.eu'],
-  ['us-iso-', 'c2s.ic.gov'],
-  ['us-isob-', 'sc2s.sgov.gov'],
-  ['us-isof-', 'csp.hci.ic.gov'],
-  ['eu-isoe-', 'cloud.adc-e.uk'],
-] as const;
+
+// The SDK warns that its later versions need a newer Node, which does not concern the bundled one.
+process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true';
 
 export interface Settings {
+  readonly bucket: string;
   /** The address of the bucket, without a slash at its end. */
   readonly bucketUrl: string;
   readonly isVirtualHost: boolean;
@@ -29,11 +24,9 @@ export interface Settings {
   readonly prefix: string;
   readonly region: string;
   /** Set if only the default profile names the region, which may then be meant for another store. */
-  readonly inRegion?: (region: string) => Settings;
+  readonly inRegion?: (region: string) => Promise<Settings>;
   /** Absent for AWS's own. */
   readonly stsEndpoint: string | undefined;
-  /** Null for a service that is reached directly. */
-  readonly proxies: { readonly s3: HttpProxy | null; readonly sts: HttpProxy | null };
   /** The trusted authorities as PEM text, or null for those of Node. */
   readonly ca: string | null;
   /** Null if the bucket's default applies. */
@@ -54,19 +47,19 @@ interface Given {
 /** Returns the first of these settings that is set. Variables are in upper case, and the keys of a profile are not. */
 type Find = (...names: string[]) => Given | undefined;
 
-export function hasKeysInEnvironment(env: NodeJS.ProcessEnv): boolean {
+function hasKeysInEnvironment(env: NodeJS.ProcessEnv): boolean {
   return Boolean(env['AWS_ACCESS_KEY_ID'] && env['AWS_SECRET_ACCESS_KEY']);
 }
 
 /** @throws {UsageError} If the location or a setting is malformed. */
-export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings {
+export async function readSettings(location: string, env: NodeJS.ProcessEnv): Promise<Settings> {
   // Other stores, and old buckets of AWS, allow more than AWS does today.
   const [, bucket, path = ''] = /^s3:\/\/([A-Za-z0-9][\w.-]{1,254})(\/.*)?$/.exec(location) ?? [];
   const parts = path.split('/').filter((part) => part !== '');
   if (bucket === undefined || parts.some((part) => /^\.\.?$/.test(part)))
     throw new UsageError('--repo does not name a bucket and a prefix', 'Write s3://bucket/prefix');
   // Keys in the environment are enough, even if the files belong to another user.
-  const profile: Profile = (hasKeysInEnvironment(env) ? orElse(() => readProfile(env), null) : readProfile(env)) ?? {};
+  const profile: Profile = await (hasKeysInEnvironment(env) ? readProfile(env).catch(() => ({})) : readProfile(env));
   const find: Find = (...names) =>
     names
       .map((name) =>
@@ -84,16 +77,13 @@ export function readSettings(location: string, env: NodeJS.ProcessEnv): Settings
   const attempts = check(find('AWS_MAX_ATTEMPTS', 'max_attempts'), /^[1-9]\d*$/, 'Write a whole number, at least 1');
   const authority = find('AWS_CA_BUNDLE', 'ca_bundle');
   const isGuess = named !== undefined && find('AWS_REGION', 'AWS_DEFAULT_REGION', 'AWS_PROFILE') === undefined;
-  const address = addressBucket(find, bucket, region, endpoint);
-  const stsEndpoint = readEndpoint(find, 'sts');
-  const stsUrl = stsEndpoint ?? `https://sts.${region.replace(/[^\w-]/g, '')}.${findDomain(region)}`;
   return {
-    ...address,
+    bucket,
+    ...addressBucket(find, bucket, region, endpoint),
     prefix: parts.map((part) => `${part}/`).join(''),
     region,
     ...(isGuess && { inRegion: (other: string) => readSettings(location, { ...env, AWS_REGION: other }) }),
-    stsEndpoint,
-    proxies: { s3: findProxy(address.bucketUrl, env), sts: findProxy(stsUrl, env) },
+    stsEndpoint: readEndpoint(find, 'sts'),
     ca: authority ? readPem(authority.value) : null,
     serverEncryption: readEncryption(find),
     maxAttempts: Number(attempts ?? ATTEMPTS),
@@ -116,14 +106,16 @@ function readEndpoint(find: Find, service: 's3' | 'sts'): string | undefined {
   throw new UsageError(`${given.name} is not the URL of a server`, 'Write https://host:port');
 }
 
-function findDomain(region: string): string {
-  return DOMAINS.find(([start]) => region.startsWith(start))?.[1] ?? 'amazonaws.com';
-}
-
 function findAwsEndpoint(find: Find, region: string): string {
   const isOn = (key: string) => find(`AWS_${key.toUpperCase()}`, key)?.value.toLowerCase() === 'true';
-  const service = `${isOn('use_fips_endpoint') ? 's3-fips' : 's3'}${isOn('use_dualstack_endpoint') ? '.dualstack' : ''}`;
-  return `https://${service}.${region}.${findDomain(region)}`;
+  const wanted = { Region: region, UseFIPS: isOn('use_fips_endpoint'), UseDualStack: isOn('use_dualstack_endpoint') };
+  const { endpointProvider } = new S3Client({ defaultsMode: 'standard' }).config;
+  const url = orElse(() => endpointProvider(wanted).url, null);
+  if (url !== null) return url.origin;
+  throw new UsageError(
+    'AWS has no such endpoint of S3',
+    'Check AWS_REGION, AWS_USE_FIPS_ENDPOINT and AWS_USE_DUALSTACK_ENDPOINT',
+  );
 }
 
 function addressBucket(find: Find, bucket: string, region: string, endpoint: string | undefined) {

@@ -1,8 +1,7 @@
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { Chunks, ListedObject, ListOptions, ObjectStore, Removal } from '../object-store.ts';
-import { S3Client } from './client.ts';
-import { loadCredentials } from './credential-sources.ts';
-import { RenewingCredentials } from './credentials.ts';
+import { BucketClient } from './client.ts';
+import { loadCredentials, RenewingCredentials } from './credentials.ts';
 import { downloadObject } from './download.ts';
 import { Failure } from './failure.ts';
 import { listObjects } from './listing.ts';
@@ -13,34 +12,46 @@ import { uploadObject } from './upload.ts';
 /** A repository in S3-compatible storage. Without credentials, its first call throws a `UsageError`. */
 export class S3Store implements ObjectStore {
   readonly isBucket = true;
-  private readonly client: S3Client;
-  private readonly remover: Remover;
+  private client: BucketClient | undefined;
+  private connecting: Promise<BucketClient> | undefined;
+  private remover: Remover | undefined;
 
-  /** @throws {UsageError} If the location or a setting is malformed. */
   constructor(
     readonly location: string,
-    env: NodeJS.ProcessEnv,
-  ) {
-    const settings = readSettings(location, env);
-    this.client = new S3Client(settings, new RenewingCredentials(() => loadCredentials(location, env, settings)));
-    this.remover = new Remover(this.client);
+    private readonly env: NodeJS.ProcessEnv,
+  ) {}
+
+  /** Reads the settings at once, and not with the first call. @throws {UsageError} If one is malformed. */
+  static async open(location: string, env: NodeJS.ProcessEnv): Promise<S3Store> {
+    const store = new S3Store(location, env);
+    await store.connect();
+    return store;
   }
 
-  list(folder: string, after = '', options: ListOptions = {}): AsyncIterable<ListedObject> {
-    return this.reporting(listObjects(this.client, folder, after, options));
+  async *list(folder: string, after = '', options: ListOptions = {}): AsyncIterable<ListedObject> {
+    yield* this.reporting(listObjects(await this.connect(), folder, after, options));
   }
 
   async get(name: string): Promise<AsyncIterable<Uint8Array> | null> {
-    const chunks = await downloadObject(this.client, name).catch((error: unknown) => this.report(error));
+    const chunks = await downloadObject(await this.connect(), name).catch((error: unknown) => this.report(error));
     return chunks && this.reporting(chunks);
   }
 
-  put(name: string, content: Chunks): Promise<void> {
-    return uploadObject(this.client, name, content).catch((error: unknown) => this.report(error));
+  async put(name: string, content: Chunks): Promise<void> {
+    await uploadObject(await this.connect(), name, content).catch((error: unknown) => this.report(error));
   }
 
-  remove(names: readonly string[]): Promise<Removal> {
-    return this.remover.remove(names).catch((error: unknown) => this.report(error));
+  async remove(names: readonly string[]): Promise<Removal> {
+    this.remover ??= new Remover(await this.connect());
+    return await this.remover.remove(names).catch((error: unknown) => this.report(error));
+  }
+
+  private connect(): Promise<BucketClient> {
+    const { location, env } = this;
+    return (this.connecting ??= readSettings(location, env).then((settings) => {
+      const credentials = new RenewingCredentials(() => loadCredentials(location, env, settings));
+      return (this.client = new BucketClient(settings, credentials, env));
+    }));
   }
 
   private async *reporting<T>(items: AsyncIterable<T>): AsyncGenerator<T> {
@@ -52,7 +63,7 @@ export class S3Store implements ObjectStore {
   }
 
   private report(error: unknown): never {
-    if (!(error instanceof Failure)) throw error;
+    if (!(error instanceof Failure) || this.client === undefined) throw error;
     const { message: problem, hint, facts } = error;
     if (facts.kind === 'refused') throw new RefusedError('not-authorized', `${this.location}: ${problem}`, hint);
     const { host } = new URL(this.client.settings.bucketUrl);

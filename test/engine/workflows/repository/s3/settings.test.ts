@@ -29,7 +29,7 @@ describe('the settings of S3', () => {
   const settings = (env: NodeJS.ProcessEnv = {}, bucket = 'backups') =>
     readSettings(`s3://${bucket}/a`, { HOME: home, ...env });
 
-  it('choose the style of the address', () => {
+  it('choose the style of the address', async () => {
     const cases: [NodeJS.ProcessEnv, string, string][] = [
       [{}, 'backups', 'https://backups.s3.us-east-1.amazonaws.com'],
       [{}, 'my.backups', 'https://s3.us-east-1.amazonaws.com/my.backups'],
@@ -42,18 +42,18 @@ describe('the settings of S3', () => {
       [{ RAFT_INSPECTOR_S3_ADDRESSING_STYLE: 'path' }, 'backups', 'https://s3.us-east-1.amazonaws.com/backups'],
       [{ AWS_ENDPOINT_URL: 'http://storage.test:9000/s3/' }, 'backups', 'http://storage.test:9000/s3/backups'],
     ];
-    for (const [env, bucket, url] of cases) assert.equal(settings(env, bucket).bucketUrl, url);
+    for (const [env, bucket, url] of cases) assert.equal((await settings(env, bucket)).bucketUrl, url);
   });
 
-  it('come from the profile where the environment has none', () => {
+  it('come from the profile where the environment has none', async () => {
     fs.writeFileSync(path.join(home, '.aws/config'), CONFIG);
-    assert.equal(settings().region, 'eu-west-1');
-    const { bucketUrl, region, maxAttempts, stsEndpoint } = settings({ AWS_PROFILE: 'lab' });
+    assert.equal((await settings()).region, 'eu-west-1');
+    const { bucketUrl, region, maxAttempts, stsEndpoint } = await settings({ AWS_PROFILE: 'lab' });
     assert.deepEqual(
       [bucketUrl, region, maxAttempts, stsEndpoint],
       ['https://backups.storage.test:9000', 'lab-1', 9, 'http://general.test'],
     );
-    const own = settings({
+    const own = await settings({
       AWS_PROFILE: 'lab',
       AWS_REGION: 'r',
       AWS_ENDPOINT_URL: 'http://own.test',
@@ -62,10 +62,10 @@ describe('the settings of S3', () => {
     assert.deepEqual([own.bucketUrl, own.region], ['http://own.test/backups', 'r']);
   });
 
-  it('need no readable files when the keys are in the environment', () => {
+  it('need no readable files when the keys are in the environment', async () => {
     fs.writeFileSync(path.join(home, '.aws/credentials'), Buffer.of(0xe9, 0x41));
-    assert.throws(() => settings(), UsageError);
-    assert.equal(settings({ AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' }).region, 'us-east-1');
+    await assert.rejects(settings(), UsageError);
+    assert.equal((await settings({ AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' })).region, 'us-east-1');
   });
 
   for (const env of [
@@ -79,8 +79,8 @@ describe('the settings of S3', () => {
     { RAFT_INSPECTOR_S3_TIMEOUT: '15' },
   ])
     it(`name the mistake in ${JSON.stringify(env)}`, () =>
-      assert.throws(
-        () => settings(env),
+      assert.rejects(
+        settings(env),
         (error) =>
           error instanceof UsageError &&
           error.message.startsWith(Object.keys(env)[0]!) &&
@@ -91,7 +91,7 @@ describe('the settings of S3', () => {
     const pauses: number[] = [];
     const clock = { nowMs: () => 0, pause: async (ms: number) => void pauses.push(ms) };
     const fail = () => Promise.reject(new Failure('it failed', '', { isTransient: true, isSilent }));
-    await assert.rejects(withAttempts(settings(env), fail, clock), Failure);
+    await assert.rejects(withAttempts(await settings(env), fail, clock), Failure);
     return pauses;
   }
 
@@ -106,7 +106,7 @@ describe('the settings of S3', () => {
 
   it('give a server that hangs less than a minute by default', async () => {
     const pauses = await recordPauses({}, true);
-    assert.ok(pauses.reduce((sum, ms) => sum + ms, (pauses.length + 1) * settings().silenceMs) < 60_000);
+    assert.ok(pauses.reduce((sum, ms) => sum + ms, (pauses.length + 1) * (await settings()).silenceMs) < 60_000);
     assert.equal((await recordPauses({}, false)).length, 4);
   });
 });
