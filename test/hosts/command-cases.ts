@@ -230,12 +230,14 @@ export const HOST_CASES: readonly HostCase[] = [
 export const CASES_ELSEWHERE: Readonly<Record<string, readonly [file: string, title: string]>> = {
   'doctor host': ['host-paths', 'doctor host checks each host, and its fix works as printed'],
   'drill run': ['drill', 'kills the majority, recovers, and leaves the cluster at full strength'],
-  'recover run, from a survivor': ['recover-run', 'recovers from the last survivor, and undoes that'],
-  'recover run --snapshot': ['recover-run', 'restores a snapshot when no host has data, and not before'],
+  'recover run, from a survivor': [
+    'data-on-hosts',
+    'recovers from parts of the data, leaves no value here, and is undone',
+  ],
   'recover run, under kubeadm': [
     'kubeadm',
     'brings it back from a lagging survivor, after the two other hosts were reinstalled',
   ],
   'recover status': ['second-operator', 'takes no new write back without a warning, whoever undoes the run'],
-  'recover undo': ['recover-run', 'recovers from the last survivor, and undoes that'],
+  'recover undo': ['data-on-hosts', 'recovers from parts of the data, leaves no value here, and is undone'],
 };

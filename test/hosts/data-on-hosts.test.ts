@@ -9,7 +9,7 @@ describe('recover run with the data on the hosts', function () {
   this.timeout(300_000);
   const theBed = useBed({ product: 'etcd' });
 
-  it('recovers from parts of the data, compares the values with the log, rehearses on the host, leaves no value here, and is undone', async () => {
+  it('recovers from parts of the data, leaves no value here, and is undone', async () => {
     const bed = theBed();
     await bed.put('secret', SECRET, 3);
     await fillEtcd(bed, 3, 20);

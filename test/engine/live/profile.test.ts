@@ -55,6 +55,6 @@ describe('profiles', () => {
     write('profiles: { prod: { endpoints: a:1 } }');
     assert.match(await words(() => readProfile('prod', env)), /profiles\.prod: .*endpoints/);
     write('profiles: [');
-    assert.match(await words(() => readProfile('prod', env)), /cannot be read/);
+    assert.match(await words(() => readProfile('prod', env)), /line 1: is not YAML/);
   });
 });

@@ -13,6 +13,7 @@ import { thisHost } from '../../../src/engine/system/this-host.ts';
 import { waitUntil } from '../../../src/engine/system/wait.ts';
 import { withWorkDirectory } from '../../../src/engine/workflows/drill/restore/work-directory.ts';
 import { isGone } from '../../../src/engine/workflows/repository/process-mark.ts';
+import { skipUnlessLinux } from '../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
 describe('whether a process has ended', () => {
@@ -73,7 +74,7 @@ describe('whether a process has ended', () => {
   });
 
   it('is yes for a zombie, a reused id and an earlier boot', async function () {
-    if (process.platform !== 'linux') this.skip();
+    skipUnlessLinux(this, '/proc');
     const startTicks = thisHost.startTicksOf(process.pid);
     const asked = [{ startTicks }, { startTicks: startTicks - 1 }, { bootId: 'boot-0' }];
     assert.deepEqual(
