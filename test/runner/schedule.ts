@@ -77,9 +77,9 @@ export function takeShard(rows: readonly Row[], number: number, count: number): 
 }
 
 /** What each command may take on two cores. The rest of CI's 30 minutes goes to the static checks and `npm test`. */
-const MINUTES = { ci: 20, release: 120, changed: 20 };
-/** Rows cannot keep both cores and both beds busy all the time. */
-const USE = 0.8;
+const MINUTES = { ci: 24, release: 120, changed: 20 };
+/** The times are measured beside other rows, so only the end of a run leaves a bed or a core idle. */
+const USE = 0.9;
 
 /** The most that `estimateSeconds` may give for the rows of a command. */
 export function limitSeconds(command: keyof typeof MINUTES): number {
