@@ -160,7 +160,9 @@ describe('the executable for hosts without Node', function () {
       copy();
       const original = bytes();
       const plan = path.join(results, 'plan.json');
-      const planning = ['recover', 'plan', `n1=${store}/n1`, '--case', results];
+      // By default, the new revision depends on the time.
+      const bump = store === 'etcd' ? ['--bump-revision', '1000'] : [];
+      const planning = ['recover', 'plan', `n1=${store}/n1`, '--case', results, ...bump];
       const applying = ['recover', 'apply', plan, '--execute', '--confirm', cluster];
 
       const planned = steady(rescue, ...planning);
