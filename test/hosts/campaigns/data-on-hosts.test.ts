@@ -82,6 +82,8 @@ describe('recover run with the data on the hosts of etcd', function () {
 
   it('is continued by the Next of recover status, and its plan is refused by the single steps', async () => {
     const bed = theBed();
+    // The commands below find the case only if there is one.
+    await bed.client(['rm', '-r', 'case-etcd-1']);
     await loseMajority();
     await bed.root(3, DROP_IN, '[Service]\nRestart=no\nExecStartPre=/bin/false\n');
     const stopped = await previewAndExecute(bed, 'recover');
