@@ -47,9 +47,10 @@ export interface NativeMemberOptions {
 export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
   const { directory: dataDir, program, scratch, machineModule } = copy;
   const { clusterId, id, generation } = copy.member;
-  if (clusterId === null || id === null) return { why: 'the plan names no cluster and member to start' };
   const keys = copy.encryption && { keys: readKeyring(copy.encryption) };
   const { report } = nativeReader.read(dataDir, { depth: 'log', ...keys });
+  // This comes after the reading, because the preview of a restore has neither the data nor these ids yet.
+  if (clusterId === null || id === null) return { why: 'the plan names no cluster and member to start' };
   const [missingKey] = report.encryption?.missing ?? [];
   if (missingKey !== undefined)
     return { why: `the data is encrypted with key ${missingKey}: give it with --encryption-key-file` };

@@ -178,7 +178,7 @@ async function forecastRestore(host: SurveyedHost, course: Course, { runCase, op
   const [{ rehearsal }, driver] = [options, host.server.product.server];
   if (rehearsal === undefined || driver === null) return mergeForecasts([forecast]);
   if (course.replay?.isAppliedOnHost === true) return mergeForecasts([forecast, skipped(NO_PROGRAM_HERE)]);
-  const member = { ...report.member, generation: report.member.generation ?? null };
+  const member = { id: report.member.id, name: null, clusterId: null, generation: null };
   // A driver looks for its program first, and fails only afterwards on the data, which does not exist yet.
   const prepared = await driver
     .prepareRehearsal({
