@@ -211,17 +211,16 @@ describe('what happens between an apply that was cut off and the next run', () =
   }
 
   it('a backup directory in what is only there for the run', async () => {
-    for (const swap of SWAPS)
-      for (const place of ['new', 'old']) {
-        ops = new SimulatedFiles();
-        plantFake(ops);
-        plan = await fakePlan(ops, swap);
-        assert.match(
-          (await refused(applyPlan(plan, { ...FAKE_OPTIONS, backupDir: `${WORK}/${place}` }, fakeWorld(ops)))).message,
-          /^backup-inside/,
-        );
-        assert.equal(ops.facts(WORK), null);
-      }
+    for (const swap of SWAPS) {
+      ops = new SimulatedFiles();
+      plantFake(ops);
+      plan = await fakePlan(ops, swap);
+      assert.match(
+        (await refused(applyPlan(plan, { ...FAKE_OPTIONS, backupDir: `${WORK}/new` }, fakeWorld(ops)))).message,
+        /^backup-inside/,
+      );
+      assert.equal(ops.facts(WORK), null);
+    }
   });
 
   it('a journal line of a newer version, or one without what belongs to it', async () => {

@@ -25,6 +25,7 @@ const FAMILIES: readonly {
   {
     name: 'etcd 3.4, records appended',
     from: () => unpackMember('etcd/quorum-loss-34', 'n1'),
+    over: { bumpRevision: 0 },
     target: 'etcd-append',
     swap: 'files',
   },
