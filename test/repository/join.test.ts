@@ -48,10 +48,7 @@ async function storeSnapshot(store: ObjectStore, name: string, index: number, hi
 }
 
 /** One segment a second, each with one entry, after a snapshot at entry 0. */
-async function buildRepository<Store extends ObjectStore = MemoryStore>(
-  seconds: number,
-  store: Store = new MemoryStore() as any,
-) {
+async function buildRepository(seconds: number, store = new MemoryStore()) {
   await storeSnapshot(store, HISTORY.split('-t1-')[0]!, 0, HISTORY);
   for (let index = 1; index <= seconds; index++) {
     const entry = { index, term: 1, kind: 'command', data: Buffer.from(`write ${index}`) };

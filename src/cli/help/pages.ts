@@ -33,7 +33,7 @@ const commandRow = (command: Described): Row => [nameOf(command), command.summar
 const hasContent = ({ text, commands, rows }: Section): boolean => (text ?? commands ?? rows ?? '').length > 0;
 
 /**
- * The flags that help and completion offer. A command that stops nothing takes the service flags all the same,
+ * The flags that help and completion offer. A command that stops nothing still accepts the service flags,
  * and repeats them in the commands that it suggests.
  */
 export function offeredFlags({ flags, controlsServices = false }: Described): Flag[] {

@@ -62,7 +62,7 @@ export const RUNNING = {
     },
     'block-impossible': {
       cause:
-        'Old voters of Consul, Nomad or Vault could overwrite the rebuilt cluster, and a host cannot block them for good: it has no `nft`, `iptables` or `ip rule`, no systemd unit starts its server, `/etc/systemd/system` cannot be written, or their names no longer resolve.',
+        'Old voters of Consul, Nomad or Vault could overwrite the rebuilt cluster, and a host cannot block them permanently: it has no `nft`, `iptables` or `ip rule`, no systemd unit starts its server, `/etc/systemd/system` cannot be written, or their names no longer resolve.',
       remedy: 'Correct that. Override it only if the old machines are destroyed, or are kept away in another way.',
     },
     'original-serves': {
