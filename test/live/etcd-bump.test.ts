@@ -6,7 +6,7 @@ import { etcdReader } from '../../src/engine/products/etcd/disk/reader.ts';
 import { freePorts } from '../../src/engine/system/free-ports.ts';
 import { failures, stage } from '../engine/products/etcd/recover/staged.ts';
 import { etcdBinaries, etcdBinariesMissing } from '../helpers/etcd-binaries.ts';
-import { base64, LoneEtcd } from '../helpers/etcd-server.ts';
+import { base64, hashKv, LoneEtcd } from '../helpers/etcd-server.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
@@ -140,6 +140,20 @@ for (const minor of ['3.5', '3.4'] as const)
       const again = await fallBehind(first, 13);
       assert.deepEqual(await contentOf(await start(await recover(first))), again);
       assert.ok(again.revision > 2 * BUMP);
+    });
+
+    it('plans the hash that the server reports, also for a second bump and without any key', async () => {
+      for (const round of [1, 2, 3]) {
+        const staged = await stage(directory, { bumpRevision: BUMP, newClusterId: 'new' });
+        made.push(staged.parent);
+        const server = await start((directory = staged.directory));
+        const { stateHash: hash, compactRevision } = staged.draft.outcome;
+        assert.deepEqual([{ hash, compactRevision }], hashKv([server.clientUrl], 0, etcdBinaries(minor)));
+        await sendTransactions(server, 25, 19);
+        if (round === 2) await server.call('kv/deleterange', { key: 'AA==', range_end: 'AA==' });
+        await server.call('maintenance/defragment');
+        await server.stop();
+      }
     });
 
     it('does so when the db is gone and the log replaces it', async () => {

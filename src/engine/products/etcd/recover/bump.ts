@@ -1,12 +1,14 @@
 import path from 'node:path';
 import type { Decision, SourceDirectory } from '../../../disk/recovery-target.ts';
 import { CorruptDataError, RefusedError } from '../../../errors.ts';
-import { readBolt } from '../../../formats/bbolt/file.ts';
+import { type BoltFile, readBolt } from '../../../formats/bbolt/file.ts';
 import { type BucketEdit, editBolt } from '../../../formats/bbolt/write/edit.ts';
 import type { KubernetesFacts } from '../../../model/kubernetes.ts';
 import { chooseRevision } from '../../../model/revision.ts';
 import { copyFile } from '../../../system/copy.ts';
+import { crc32c } from '../../../system/crc32c.ts';
 import { unlessThrown } from '../../../system/or-else.ts';
+import { scanDb } from '../disk/db/scan.ts';
 import { holdsKubernetesKeys, writesKubernetesKeys } from '../disk/kubernetes.ts';
 import { RevisionShift } from '../write/revision-shift.ts';
 import type { BumpParameters } from './parameters.ts';
@@ -109,13 +111,31 @@ export function bumpLines(
  * @see etcd v3.6.14, etcdutl/snapshot/v3_snapshot.go (modifyLatestRevision)
  */
 export function bumpEdits(revision: number): BucketEdit[] {
-  const key = Buffer.alloc(17);
-  key.writeBigInt64BE(BigInt(revision), 0);
-  key[8] = 0x5f;
+  const key = encodeRevision(revision);
   return [
     { bucket: 'key', kind: 'append', key, value: Buffer.alloc(0) },
     { bucket: 'meta', kind: 'set', items: [['scheduledCompactRev', key]] },
   ];
+}
+
+function encodeRevision(revision: number): Buffer {
+  const key = Buffer.alloc(17);
+  key.writeBigInt64BE(BigInt(revision), 0);
+  key[8] = 0x5f;
+  return key;
+}
+
+/**
+ * The HashKV that etcd reports after `bumpEdits`. It covers the newest row of each live key and the empty one, so the
+ * db has to be read again. Null if that is not intact.
+ */
+export function readBumpedHash({ dataDir }: SourceDirectory, db: string, revision: number): number | null {
+  const read = (bolt: BoltFile): number | null => {
+    const [rows, compaction] = [bolt.bucket('key'), { scheduled: revision, finished: -1 }];
+    const hash = rows && scanDb(bolt, rows, { compaction, lastMain: revision, isRaised: true })?.mvcc.hash;
+    return hash == null ? null : crc32c(encodeRevision(revision), hash);
+  };
+  return unlessThrown(CorruptDataError, () => readBolt(path.join(dataDir, db), db, read), null);
 }
 
 /** Copies the db to its new place and changes the copy. */

@@ -27,7 +27,7 @@ import { confStateJson, encodeNormalEntry, FIRST_MINOR_WITH_CONF_STATE, memberJs
 import { writeSnapFile } from '../write/snap-file.ts';
 import { replaceClusterPart, v2ClusterJson, v2StoreJson } from '../write/v2-store.ts';
 import { writeSegment } from '../write/wal.ts';
-import { buildDb, bumpEdits, bumpLines, entryRewriter, kubernetesFacts, planBump } from './bump.ts';
+import { buildDb, bumpEdits, bumpLines, entryRewriter, kubernetesFacts, planBump, readBumpedHash } from './bump.ts';
 import { checkEtcd } from './check.ts';
 import { filesIn, isPreallocatedSegment, joinPath, requireLayout } from './data-directory.ts';
 import { type EtcdMembership, membershipAt, memberWords, minorAt } from './membership.ts';
@@ -108,7 +108,9 @@ export function draftRebuild(
     commitIndex: keepTo,
     termAbove: term,
     revision: effect.revision === null ? null : effect.revision + raisedBy,
-    stateHash: bump ? null : effect.stateHash,
+    ...(bump === null || base.db === null || effect.stateHash === null
+      ? { stateHash: effect.stateHash }
+      : { stateHash: readBumpedHash(source, base.db, bump.revision), compactRevision: bump.revision }),
   };
   return {
     kind: 'etcd-rebuild',

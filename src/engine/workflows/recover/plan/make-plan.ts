@@ -339,9 +339,9 @@ function toPlannedCopy(draftedDisk: DraftedDisk, short: string): PlannedCopy {
   };
 }
 
-/** A hash is planned only if no entry compacts history, so the source's compact revision still applies to it. */
+/** A hash is planned only if no entry compacts history, so the source's compact revision applies, or the draft's own. */
 function plannedOutcome({ disk, draft: { outcome } }: DraftedDisk): PlannedOutcome {
-  const kept = disk.evidence.report.state?.compactRevision;
+  const kept = outcome.compactRevision ?? disk.evidence.report.state?.compactRevision;
   return outcome.stateHash === null || kept === undefined ? outcome : { ...outcome, compactRevision: kept };
 }
 

@@ -29,6 +29,8 @@ export interface ScanOptions {
   /** The revision of the last row, which the server starts from. */
   lastMain: number;
   compaction: Compaction;
+  /** Lets a row without a key follow the last one, at the revision of the compaction. The hashes leave that row out. */
+  isRaised?: boolean;
   progress?: Progress | undefined;
 }
 
@@ -93,6 +95,8 @@ class Scan implements ContentVisitor {
 
   finish(): boolean {
     if (this.isKeyBucket) this.hashes.endRevisions();
+    if (this.options.isRaised === true)
+      this.generations.add(new DataView(new ArrayBuffer(0)), 0, 0, this.compact, false, this.ordinal);
     return this.isSound && this.generations.finish();
   }
 
