@@ -72,6 +72,7 @@ describe('the guards of drill run restore', function () {
     await bed.put('secret', MARKER);
     const recipient = await identityToRecipient(identity);
     await type(['snapshot', 'save', ...bed.hostFlags(), '--repo', 'repo', '--recipient', recipient], 0);
+    ({ confirm } = (await type<{ confirm: string }>(drill(['--identity', 'key.txt']), 0)).data);
   });
 
   it('refuses the hosts of production, and any one of them', async () => {
@@ -92,7 +93,6 @@ describe('the guards of drill run restore', function () {
 
   it('changes nothing in a preview, or without its confirmation', async () => {
     const { data, next, said } = await type<{ confirm: string }>(drill(['--identity', 'key.txt', '--rto', '90m']), 0);
-    ({ confirm } = data);
     assert.match(next[0] ?? '', new RegExp(`--rto 90m .*--execute --confirm ${confirm}$`), said);
     await type(drill(['--identity', 'key.txt', '--execute']), 2);
     await type(drill(['--identity', 'key.txt', '--execute', '--confirm', '00000000']), 4);
