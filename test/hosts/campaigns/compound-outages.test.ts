@@ -23,7 +23,8 @@ for (const where of ['on its host', 'in the case'])
     // The new history has to be of a later term than any entry on the stopped disk.
     for (let round = 0; round < 3; round++) await playEvents(stage, 'crash:2,crash:3,start:2,start:3,write');
     if (where === 'in the case') await bed.root(1, 'mount -o remount,size=200m "$1"', bed.installer.dataDir);
-    const preview = await typeOnHosts(stage, 'recover run');
+    let preview = await typeOnHosts(stage, 'recover run');
+    if (where === 'in the case' && preview.code === 4) preview = await typeLine(stage, preview.next[0]!);
     assert.equal(preview.data?.loss?.verdict, 'possible', preview.said);
     const place = await checkGivenUp(stage, await execute(stage, preview));
     // If both histories have used one term, the disk cannot follow, and is set aside instead.
