@@ -205,7 +205,8 @@ describe('the S3 store behind a faulty proxy', () => {
         .on(/uploads=/, sendOnly(50))
         .on(/partNumber=2/, (exchange) => exchange.cut())
         .on(COMPLETE, (exchange) => exchange.send({ status: 200, body: '<Error><Code>SlowDown</Code></Error>\n' }))
-        .on(COMPLETE, (exchange) => exchange.send({ status: 200, body: '<html>Sign in</html>' }));
+        .on(COMPLETE, (exchange) => exchange.send({ status: 200, body: '<html>Sign in</html>' }))
+        .on(COMPLETE, (exchange) => exchange.send({ status: 200, body: '  ' }));
       await bench.open().put('a', [LARGE]);
       assert.ok((await read(bench.direct, 'a'))?.equals(LARGE));
       assert.equal(bench.proxy.matching(/partNumber=1/).length, 1);

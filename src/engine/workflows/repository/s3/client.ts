@@ -121,7 +121,9 @@ function fitOtherStores({ headers, query, body }: HttpRequest): void {
 
 function judgeSdkError(error: unknown, command: Command<unknown>, settings: Settings, used: Credentials): unknown {
   const { $response, Code, Region, message } = error as Error & Record<string, unknown> & { $response?: HttpResponse };
-  if ($response === undefined) return error;
+  // The SDK makes up this error if a server has begun to complete an upload, and sends only spaces.
+  if ($response === undefined)
+    return (error as Error).name === 'InternalError' ? malformedFailure('it did not confirm an upload') : error;
   const { statusCode: status, headers } = $response;
   if ($response.body instanceof Readable) $response.body.destroy();
   if (status < 300) return malformedFailure('its answer is incomplete, or not that of an S3 server');
