@@ -113,6 +113,12 @@ describe('the S3 store behind a faulty proxy', () => {
       assert.ok(resumed.length >= 7 && resumed.every((headers) => headers.range && headers['if-match']));
     });
 
+    it('accept a date in any form', async () => {
+      const headers = { 'last-modified': 'Tue, 05 Jan 2027 22:21:03 UTC' };
+      bench.proxy.on(/^GET/, (exchange) => exchange.send({ status: 200, headers, body: 'dated' }), Infinity);
+      assert.equal(String(await read(bench.open(TWICE), 'a')), 'dated');
+    });
+
     it('resume after a stall', async () => {
       bench.proxy.on(/^GET/, sendOnly(2 * MIB, 'stall'));
       assert.ok((await read(bench.open(IMPATIENT), 'a'))?.equals(first));

@@ -50,6 +50,8 @@ export class Transport {
   private async handle(request: HttpRequest, { patience = 1, isStreamed = false, prepare }: Reading = {}) {
     const silenceMs = this.settings.silenceMs * patience;
     const response = await this.send(request, silenceMs);
+    // It is not needed, and the SDK rejects the whole answer if another store writes it differently.
+    delete response.headers['last-modified'];
     if (!isStreamed || response.statusCode >= 300)
       response.body = await readWhole(readChunks(response.body as Readable, silenceMs));
     if (prepare && response.statusCode < 300) response.body = Buffer.from(prepare(String(response.body)));
