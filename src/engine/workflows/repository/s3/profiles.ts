@@ -4,7 +4,7 @@ import path from 'node:path';
 import { parseKnownFiles } from '@smithy/core/config';
 import { UnreadableError, UsageError } from '../../../errors.ts';
 import { orElse } from '../../../system/or-else.ts';
-import { NotTextError, readTextFile } from '../../../system/text-file.ts';
+import { readTextFile } from '../../../system/text-file.ts';
 
 const MAX_FILE_BYTES = 4 << 20;
 const BROWSER_KEYS = ['sso_session', 'sso_start_url', 'login_session'];
@@ -112,6 +112,6 @@ export function readSecretFile(file: string): string {
     return readTextFile(file, MAX_FILE_BYTES);
   } catch (error) {
     if (!(error instanceof UnreadableError)) throw error;
-    throw new UsageError(error instanceof NotTextError ? `${file} is not UTF-8 text` : error.message, error.hint);
+    throw new UsageError(error.message, error.hint, { cause: error });
   }
 }

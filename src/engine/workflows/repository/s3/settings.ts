@@ -4,6 +4,7 @@ import { UsageError } from '../../../errors.ts';
 import { parseDuration } from '../../../model/measure-words.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { readPem } from '../../../system/pem-file.ts';
+import { NotTextError } from '../../../system/text-file.ts';
 import { type Profile, readProfile } from './profiles.ts';
 
 export const DEFAULT_REGION = 'us-east-1';
@@ -58,8 +59,10 @@ export async function readSettings(location: string, env: NodeJS.ProcessEnv): Pr
   const parts = path.split('/').filter((part) => part !== '');
   if (bucket === undefined || parts.some((part) => /^\.\.?$/.test(part)))
     throw new UsageError('--repo does not name a bucket and a prefix', 'Write s3://bucket/prefix');
-  // Keys in the environment are enough, even if the files belong to another user.
-  const profile: Profile = await (hasKeysInEnvironment(env) ? readProfile(env).catch(() => ({})) : readProfile(env));
+  // Keys in the environment are enough, even if the files belong to another user. A file of this one may name the server.
+  const profile: Profile = await readProfile(env).catch((error: Error) =>
+    hasKeysInEnvironment(env) && !(error.cause instanceof NotTextError) ? {} : Promise.reject(error),
+  );
   const find: Find = (...names) =>
     names
       .map((name) =>

@@ -7,6 +7,7 @@ import { Failure } from '../../../../../src/engine/workflows/repository/s3/failu
 import { readSettings } from '../../../../../src/engine/workflows/repository/s3/settings.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
+const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
 const CONFIG = `
 [default]
 region = eu-west-1 # a comment
@@ -63,9 +64,14 @@ describe('the settings of S3', () => {
   });
 
   it('need no readable files when the keys are in the environment', async () => {
-    fs.writeFileSync(path.join(home, '.aws/credentials'), Buffer.of(0xe9, 0x41));
+    fs.mkdirSync(path.join(home, '.aws/credentials'));
     await assert.rejects(settings(), UsageError);
-    assert.equal((await settings({ AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' })).region, 'us-east-1');
+    assert.equal((await settings(KEYS)).region, 'us-east-1');
+  });
+
+  it('do not turn to AWS when the file that names the endpoint is not UTF-8', async () => {
+    fs.writeFileSync(path.join(home, '.aws/config'), '# Zürich\n[default]\nendpoint_url = http://a.test\n', 'latin1');
+    await assert.rejects(settings(KEYS), { exitCode: 2, message: /config: is not UTF-8 text$/ });
   });
 
   for (const env of [
