@@ -85,7 +85,7 @@ export class CorruptDataError extends InspectorError {
 /** The file or directory cannot be opened or read: missing, a FIFO, a link loop, no permission, an I/O error. */
 export class UnreadableError extends InspectorError {
   readonly code = 'UNREADABLE';
-  readonly exitCode = EXIT.findings;
+  readonly exitCode: ExitCode = EXIT.findings;
 
   constructor(
     readonly file: string,

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { openRunbook } from '../../src/cli/runbook/file.ts';
 import { readPem } from '../../src/engine/system/pem-file.ts';
 import { explainFailure, runOnce } from '../../src/engine/operations/steps/command-once.ts';
+import { runCli } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe('files as people write them', () => {
@@ -37,6 +38,15 @@ describe('files as people write them', () => {
   it('reads an indented PEM file with carriage returns, and names DER', () => {
     assert.equal(readPem(wrote('a.pem', '  -----BEGIN X-----\r  AA\r')), '-----BEGIN X-----\nAA\n');
     assert.throws(() => readPem(wrote('a.der', Buffer.of(0x30, 0x82, 1, 0xa0, 0x30))), { hint: /binary \(DER/ });
+  });
+
+  it('gives a file that is not UTF-8 the same message and exit code in every command', () => {
+    const file = wrote('wide.yaml', Buffer.from('\ufeffa: b\n', 'utf16le'));
+    for (const words of ['drill run', 'runbook run', 'upgrade status', 'recover apply', 'node start --config']) {
+      const { code, stderr } = runCli([...words.split(' '), file]);
+      assert.deepEqual([words, code], [words, 2]);
+      assert.match(stderr, /wide\.yaml: is not UTF-8 text$/m);
+    }
   });
 
   it('passes on the output of a step once, in pieces, with its characters whole', async () => {

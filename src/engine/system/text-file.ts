@@ -1,5 +1,5 @@
 import fs from 'node:fs';
-import { UnreachableError, UnreadableError } from '../errors.ts';
+import { EXIT, UnreachableError, UnreadableError } from '../errors.ts';
 import { STRICT_UTF8 } from '../model/json-fields.ts';
 import { HIDDEN, looksLikeSecret } from '../model/secrets.ts';
 import { orElse } from './or-else.ts';
@@ -13,6 +13,8 @@ const CHUNK_BYTES = 64 * 1024;
 
 /** It quotes nothing of the file, which may be a secret. */
 export class NotTextError extends UnreadableError {
+  override readonly exitCode = EXIT.usage;
+
   constructor(file: string, hint = 'Check that it is the right file, and save it as UTF-8') {
     super(file, 'is not UTF-8 text', hint);
   }

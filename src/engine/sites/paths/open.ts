@@ -120,7 +120,7 @@ async function tryOpen(place: Place, attempt: () => Promise<Content>): Promise<C
   try {
     return await attempt();
   } catch (error) {
-    if (!(error instanceof InspectorError) || error.exitCode === 2) throw error;
+    if (!(error instanceof InspectorError) || (error.exitCode === 2 && error.code !== 'UNREADABLE')) throw error;
     // A timeout applies to the whole command, and not to one local member.
     if (error.code === 'UNREACHABLE' && place.kind !== 'remote') throw error;
     return { kind: 'unreadable', error, own: null };
