@@ -28,6 +28,7 @@ import {
   toRecentName,
   toTip,
 } from '../../src/engine/workflows/repository/segment.ts';
+import { skipSaying } from '../helpers/skip-without.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { MemoryStore } from './model/memory-store.ts';
 
@@ -183,6 +184,15 @@ describe('joined segments, in a directory', function () {
     await store.put('identity/a', []).then(() => synced.clear());
     await join(new PinnedStore(store));
     assert.deepEqual(unsynced, []);
+  });
+
+  it("stay with the shipper's user if root prunes, as the tool advises to any other user", async function () {
+    if (process.getuid?.() !== 0) return skipSaying(this, 'only root can give files away');
+    await storeSnapshot(store, nameByTime(START_MS + 20_500), 20, null);
+    execFileSync('chown', ['-R', '54321:54321', store.location]);
+    await prune(store, { keep: 1, keepWithinMs: undefined, act: true });
+    await store.put('history/damage/new.json', []);
+    assert.equal(execFileSync('find', [store.location, '!', '-uid', '54321'], { encoding: 'utf8' }), '');
   });
 
   it('lose nothing if they are made and their parts go at any step of a restore or a prune', async () => {

@@ -8,6 +8,7 @@ import { syncDirectory } from '../../system/new-file.ts';
 import { orElse } from '../../system/or-else.ts';
 import { findDenial } from '../../system/denial.ts';
 import type { Chunks, ListedObject, ObjectStore, Removal } from './object-store.ts';
+import { SNAPSHOTS } from './record.ts';
 
 /** Objects are written in this folder, and then renamed. */
 export const UNFINISHED = 'unfinished';
@@ -34,10 +35,15 @@ export class DirectoryStore implements ObjectStore {
 
   async put(name: string, content: Chunks): Promise<void> {
     const [file, aside] = [this.pathTo(name), this.pathTo(`${UNFINISHED}/${Date.now()}-${crypto.randomUUID()}`)];
+    const makeDirectory = (directory: string, mode: number): void => {
+      REAL_FILES.makeDirectory(directory, mode);
+      this.handOver(directory);
+    };
     try {
-      makeDirectories(REAL_FILES, path.dirname(aside), 0o700);
+      makeDirectories({ ...REAL_FILES, makeDirectory }, path.dirname(aside), 0o700);
       await fs.promises.writeFile(aside, content, { flag: 'wx', mode: 0o600, flush: true });
-      makeDirectories(REAL_FILES, path.dirname(file), 0o700);
+      this.handOver(aside);
+      makeDirectories({ ...REAL_FILES, makeDirectory }, path.dirname(file), 0o700);
       fs.renameSync(aside, file);
       syncDirectory(path.dirname(file));
     } catch (error) {
@@ -62,6 +68,13 @@ export class DirectoryStore implements ObjectStore {
       for (let folder = parent; folder.includes('/'); folder = path.dirname(folder))
         orElse(() => fs.rmdirSync(this.pathTo(folder)), undefined);
     return { keepsVersions: false };
+  }
+
+  /** What root adds goes to the user who stores the backups, whose shipper could not read it otherwise. */
+  private handOver(entry: string): void {
+    const owner = process.getuid?.() === 0 ? REAL_FILES.facts(this.pathTo(SNAPSHOTS)) : null;
+    // A network filesystem may not let root do that.
+    if (owner !== null && owner.uid !== 0) orElse(() => fs.lchownSync(entry, owner.uid, owner.gid), undefined);
   }
 
   private pathTo(name: string): string {
