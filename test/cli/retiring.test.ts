@@ -1,0 +1,15 @@
+import assert from 'node:assert/strict';
+import { warnOfRejoin } from '../../src/cli/cluster/retiring.ts';
+import { planMembership } from '../../src/engine/operations/members/plan.ts';
+import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
+
+describe('the preview of member remove', () => {
+  it('warns of a running server that would rejoin, and of no other', () => {
+    const list = listOf([member('n1'), member('n2'), member('n3'), member('n4'), down('n5')]);
+    const warnings = (kind: 'consul' | 'nomad' | 'vault', id: string) =>
+      warnOfRejoin(planMembership({ kind: 'remove', id }, list, kind), kind).map(({ message }) => message);
+    for (const kind of ['consul', 'nomad'] as const)
+      assert.deepEqual([warnings(kind, 'n2'), warnings(kind, 'n5')], [['n2 cannot be removed while it runs'], []]);
+    assert.deepEqual(warnings('vault', 'n2'), []);
+  });
+});
