@@ -80,7 +80,7 @@ describe('test/tiers.txt', () => {
     assert.equal(needsOf('test/helpers/patience.ts').length, rows.length);
   });
 
-  for (const command of ['ci'] as const)
+  for (const command of ['ci', 'release'] as const)
     it(`keeps test:${command} within its time`, () => {
       const own = rows.filter(({ tier }) => tier === command);
       const unmeasured = own.filter(({ seconds, cpuSeconds }) => seconds === 0 || cpuSeconds === 0);
