@@ -2,11 +2,11 @@
 // difference. The compiler's API is not stable, so an update of TypeScript may need a change here.
 import fs from 'node:fs';
 import path from 'node:path';
-import { API, SignatureKind, TypeFlags } from 'typescript/unstable/sync';
+import { API, SignatureKind, TypeFlags } from 'typescript/sync';
 import { root, writeOrCheck } from './manifest.mjs';
 
 const api = new API({ cwd: root });
-const [{ program, checker }] = api.updateSnapshot({ openProjects: [path.join(root, 'tsconfig.json')] }).getProjects();
+const [{ program, checker }] = api.createSnapshot({ openProjects: [path.join(root, 'tsconfig.json')] }).getProjects();
 
 const code = (text) => `\`${text}\``;
 const link = (command) => `[${command}](#${command.replace(' ', '-')})`;

@@ -8,9 +8,7 @@ const DAY_MS = 86_400_000;
 /** The library needs its metadata polyfill first and takes 100 ms to load, so it is loaded on demand. */
 export async function loadX509(): Promise<typeof X509> {
   provideMetadataReflection();
-  const loaded: { default?: unknown } = await import('@peculiar/x509');
-  // In the bundle a CommonJS package that is imported lazily has its names under `default` only.
-  const x509 = (loaded.default ?? loaded) as typeof X509;
+  const x509 = await import('@peculiar/x509');
   x509.cryptoProvider.set(webcrypto);
   return x509;
 }
