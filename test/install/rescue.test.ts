@@ -4,8 +4,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
-import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../helpers/cli.ts';
+import { BUILT_PROGRAM, type Envelope, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
+import { buildExecutable } from '../helpers/executable.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { WITHOUT_AWS } from '../helpers/without-aws.ts';
@@ -30,12 +31,8 @@ describe('the executable for hosts without Node', function () {
 
   before(function () {
     skipWithout(this, isolationMissing());
-    ensureBuilt();
     directory = temporaryDirectory('raft-inspector-install-');
-    const executable = path.join(directory, 'bin/raft-inspector');
-    const built = spawnSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', executable]);
-    assert.equal(built.status, 0, built.stderr.toString());
-    assert.doesNotMatch(built.stderr.toString(), /warning/i);
+    const executable = buildExecutable(path.join(directory, 'bin/raft-inspector'));
     rescue = ['-i', 'PATH=/nonexistent', ...Object.entries(WITHOUT_AWS).map((pair) => pair.join('=')), executable];
   });
   after(() => directory === undefined || fs.rmSync(directory, { recursive: true, force: true }));

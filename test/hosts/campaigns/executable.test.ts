@@ -1,11 +1,11 @@
 // The four jobs, with the commands of the README, as an operator does them who has only the executable. To try the file
 // of a release, name it in RAFT_INSPECTOR_EXECUTABLE. Otherwise one is built from the Node that runs this test.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Context } from 'mocha';
-import { ensureBuilt, ROOT } from '../../helpers/cli.ts';
+import { ROOT } from '../../helpers/cli.ts';
+import { buildExecutable } from '../../helpers/executable.ts';
 import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
 import { findCommand, GUIDE } from '../../helpers/manual.ts';
 import { MINIO, minioMissing } from '../../helpers/minio.ts';
@@ -84,11 +84,8 @@ describe('the executable on a laptop without Node, and hosts whose sudo wants a 
   function findOrBuild(): string {
     const named = process.env['RAFT_INSPECTOR_EXECUTABLE'];
     if (named) return path.resolve(named);
-    ensureBuilt();
     directory = temporaryDirectory('raft-inspector-executable-');
-    const executable = path.join(directory, 'raft-inspector');
-    execFileSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', executable], { stdio: 'pipe' });
-    return executable;
+    return buildExecutable(path.join(directory, 'raft-inspector'));
   }
 
   let bed: Bed;

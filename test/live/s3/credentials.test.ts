@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { EXIT } from '../../../src/engine/errors.ts';
 import { run } from '../../../src/engine/system/process.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
-import { BUILT_PROGRAM, ensureBuilt, type Envelope, ROOT } from '../../helpers/cli.ts';
+import { BUILT_PROGRAM, ensureBuilt, type Envelope } from '../../helpers/cli.ts';
+import { buildExecutable } from '../../helpers/executable.ts';
 import { CredentialStandIn } from '../../helpers/credential-stand-in.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 import { WITHOUT_AWS } from '../../helpers/without-aws.ts';
@@ -183,8 +183,7 @@ describe('the credentials for S3, from stand-ins for the services of AWS', () =>
       before(() => {
         ensureBuilt();
         if (build === 'bundle') return;
-        program = [path.join(directory, 'raft-inspector')];
-        execFileSync(process.execPath, [path.join(ROOT, 'scripts/rescue.mjs'), '--out', ...program], { stdio: 'pipe' });
+        program = [buildExecutable(path.join(directory, 'raft-inspector'))];
       });
       const byInstance = () => ({ AWS_EC2_METADATA_DISABLED: 'false' });
       const byRoleOfInstance = () => ({
