@@ -5,7 +5,7 @@
 #
 # Give the platform of the nodes, because Docker otherwise builds for this machine.
 # Another base needs a shell, npm and Node 20.19 or newer, and either kubectl or apt-get.
-ARG BASE=node:24-trixie-slim
+ARG BASE=node:26-trixie-slim
 FROM ${BASE}
 
 RUN command -v kubectl || \

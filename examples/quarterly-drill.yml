@@ -8,7 +8,7 @@ jobs:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/setup-node@v4
-        with: { node-version: 22 }
+        with: { node-version: 26 }
       # Replace this address with that of your copy of the raft-inspector repository. docs/guide/1-install.md has other ways to install it.
       - run: npm install -g git+https://git.example.com/raft-inspector.git
       - run: raft-inspector drill run quorum-loss-3 --output results

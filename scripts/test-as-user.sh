@@ -1,8 +1,8 @@
 #!/bin/sh
-# Runs `npm test` as a newcomer would: as an ordinary user, on the newest Node, in a path with a space. Call it as root
-# after `npm ci`. The tests run in a copy of the checkout, which is removed afterwards.
+# Runs `npm test` as a newcomer would: as an ordinary user, on the oldest supported Node, in a path with a space. Call it
+# as root after `npm ci`. The tests run in a copy of the checkout, which is removed afterwards.
 #
-#   scripts/test-as-user.sh install       only installs the newest Node, and prints the path of the program
+#   scripts/test-as-user.sh install       only installs that Node, and prints the path of the program
 #   scripts/test-as-user.sh [ARGUMENT…]   installs it if it is missing, and passes the arguments to `npm test`
 set -eu
 
@@ -15,7 +15,7 @@ install_node() (
   mkdir -p "$cache"
   # The package fetches the program in an install script, which npm 12 runs only if it is allowed.
   echo '{ "allowScripts": { "node": true } }' >"$cache/package.json"
-  npm install --prefix "$cache" --no-audit --no-fund node@latest >&2
+  npm install --prefix "$cache" --no-audit --no-fund node@20.19 >&2
   "$node" --version >&2
 )
 

@@ -27,7 +27,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version-file: .node-version
       - run: npm ci
       # With CI set, a test fails where it would otherwise skip for lack of a server.
       - run: env -u CI npm test
