@@ -4,9 +4,9 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import type { RecoveryPlan } from '../../src/engine/model/plan.ts';
-import { BUILT_PROGRAM, type Envelope, ROOT } from '../helpers/cli.ts';
+import { BIN, BUILT_PROGRAM, type Envelope, ROOT } from '../helpers/cli.ts';
 import { unpackMember } from '../helpers/corpus.ts';
-import { buildExecutable } from '../helpers/executable.ts';
+import { buildExecutable, RELEASE_NODE } from '../helpers/executable.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { treeFingerprint } from '../helpers/tree-fingerprint.ts';
 import { WITHOUT_AWS } from '../helpers/without-aws.ts';
@@ -75,7 +75,7 @@ describe('the executable for hosts without Node', function () {
     ['recover', 'pikc'],
   ])
     it(`answers ${words.join(' ')} as the installed tool does`, () =>
-      assert.deepEqual(run(rescue, words), run(BUILT_PROGRAM, words)));
+      assert.deepEqual(run(rescue, words), run([RELEASE_NODE, BIN], words)));
 
   it('loads every command', () => assertLoadsEveryCommand((words) => run(rescue, words)));
 
