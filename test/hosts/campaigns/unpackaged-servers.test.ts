@@ -97,11 +97,14 @@ async function restoreAcrossRotation(bed: Bed, unseal: readonly string[]): Promi
   const keys = { ...(await bed.readAll(1)), ...(await writeKeys(bed, 'rotated', 1)) };
   await Promise.all(bed.members.map((n) => bed.stopService(n)));
   for (const n of bed.members) await bed.root(n, 'rm "$1/vault.db"', bed.installer.dataDir);
-  const flags = ['--snapshot', 'night.snap', ...unseal];
+  const salvage = await run(bed, 'recover', 'run', ...bed.hostFlags(), '--snapshot', 'night.snap', ...unseal);
+  assert.match(salvage, /All keys are taken from the backup night\.snap/);
+  const replay = ['--snapshot', 'night.snap', '--override', 'history-unproven'];
+  const flags = [...replay, ...unseal];
   const preview = await run(bed, 'recover', 'run', ...bed.hostFlags(), ...flags);
   assert.match(preview, /made\s+at\s+entry/);
   assert.doesNotMatch(preview, /skipped/);
-  const sealed = await run(bed, 'recover', 'run', ...bed.hostFlags(), '--snapshot', 'night.snap');
+  const sealed = await run(bed, 'recover', 'run', ...bed.hostFlags(), ...replay);
   assert.match(sealed, /the\s+copy\s+stays\s+sealed/);
   const result = await previewAndExecute(bed, 'restore', flags);
   await assertFullStrength(bed, result, keys);

@@ -58,7 +58,7 @@ export async function listDonors({
 }: RunBackup & { readonly options: RunOptions }): Promise<Donor[]> {
   if (snapshot === null) return [];
   const { file } = fetched?.snapshot ?? (await openSnapshotSource(options.snapshot ?? '', readOptions(options)));
-  return [{ kind: 'backup', label: 'the backup', path: path.resolve(file) }];
+  return [{ kind: 'backup', label: path.basename(options.snapshot ?? file), path: path.resolve(file) }];
 }
 
 function readOptions({ keys, progress }: RunOptions) {
