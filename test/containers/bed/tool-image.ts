@@ -34,6 +34,7 @@ function writeBase(directory: string): void {
   const lines = [
     `FROM ${IMAGES.busybox}`,
     'COPY root /',
+    `ENV LD_LIBRARY_PATH=${libraries.map((file) => path.dirname(file)).join(':')}`,
     'RUN mkdir -p /usr/bin && ln -s /bin/env /usr/bin/env && ln -s /npm/bin/npm-cli.js /bin/npm',
     `ENV npm_config_cache=/cache npm_config_offline=true npm_config_registry=${output('npm', ['config', 'get', 'registry'])}`,
   ];

@@ -43,17 +43,9 @@ for (const product of ['vault', 'etcd', 'consul', 'nomad', 'native'] as const)
         const list = await waitFor('a plan', async () => {
           const { data } = await run<MemberList>(bed, 'member', 'list', ...endpoints);
           const hook = ['--hook-restart', 'touch restarted', '-o', plan];
-          const planned = await run(
-            bed,
-            'upgrade',
-            'plan',
-            '--soak',
-            '0s',
-            '--to',
-            data.members[0]!.version!,
-            ...hook,
-            ...endpoints,
-          );
+          const lock = product === 'vault' ? ['--override', 'no-lock'] : [];
+          const target = ['--soak', '0s', '--to', data.members[0]!.version!];
+          const planned = await run(bed, 'upgrade', 'plan', ...target, ...hook, ...lock, ...endpoints);
           assert.equal(planned.exit.code, 0, JSON.stringify(planned.error));
           return data;
         });
