@@ -37,7 +37,7 @@ export const AREAS: Readonly<Record<AreaName, Area>> = {
       /^test\/engine\/workflows\/recover\/(forced-alone|hashicorp-disks|pick-cases|worked-cases|run\/ranking)\./,
       /^test\/engine\/(live\/election|sites\/missing-pods|workflows\/doctor\/(diagnose|cluster\/questions))\./,
       /^test\/(cli\/live-screens|commands\/(pick-backups|recover)|one-verdict\/several-disks|outages\/simulated)\./,
-      /^test\/golden\/screens\./,
+      /^test\/(golden\/screens|engine\/workflows\/drill\/restore\/decisions)\./,
     ],
   },
   salvage: {

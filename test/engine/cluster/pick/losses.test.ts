@@ -163,6 +163,7 @@ describeCases('the proof for described members', [
     'A proven',
     { voters: 3 },
   ],
+  ['the operator says two voters', [member('A', LOG, { configurations: [] })], 'A best-effort 21-', { voters: 2 }],
   [
     'a place could not be opened',
     [

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { findShipped } from '../../../../../src/engine/workflows/repository/history/model.ts';
+import { listStoredRevisions } from '../../../../../src/engine/workflows/repository/history/revisions.ts';
+import { findWeakness } from '../../../../../src/engine/workflows/repository/history/weakness.ts';
 import type { Catalog } from '../../../../../src/engine/workflows/repository/history/types.ts';
 import {
   recordName,
@@ -23,6 +25,27 @@ const rangesOf = ({ timelines }: Catalog): string[] =>
   );
 
 describe('the catalog of a described repository', () => {
+  it('names what a restore of the newest state would lack', () => {
+    const newer = saved(160, 25);
+    assert.equal(findWeakness(catalogOf([])), null);
+    assert.equal(findWeakness(catalogOf([base, newer], { logs: [log] })), null);
+    assert.match(findWeakness(catalogOf([base], { logs: [log], cut: [newer] }))!, /^the newest snapshot/);
+    assert.match(findWeakness(catalogOf([base], { logs: [log], shipped: reportOn(base, 205, 90) }))!, /201\D+205/);
+    assert.match(findWeakness(catalogOf([base], { unrecorded: [begun(300, 50)] }))!, /^the record of the newest/);
+  });
+
+  it('counts each entry after a snapshot as a revision that clients may have seen', () => {
+    const catalog = catalogOf([{ ...base, revision: 70 }], { logs: [log] });
+    assert.equal(Math.max(...listStoredRevisions(catalog)), 170);
+  });
+
+  it('takes neither the report on another history, nor the earlier end of a later snapshot', () => {
+    const { contents } = catalogOf([base], { shipped: reportOn(begun(5, 1), 900, 90) });
+    assert.equal(findShipped(contents, base.history!), null);
+    const apart = saved(160, 25, { recipients: ['age1other'] });
+    assert.deepEqual(rangesOf(catalogOf([base, apart], { logs: [log] })), ['100-200 at 10-30']);
+  });
+
   describe('what a snapshot restores', () => {
     it('is only its own state without a log', () => {
       const [backup] = catalogOf([saved(100, 10)]).backups;
