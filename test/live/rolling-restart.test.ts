@@ -37,6 +37,12 @@ describe('live: a rolling restart', function () {
     assert.ok(data.members.every(({ gapMs }) => gapMs !== null));
   }
 
+  async function planRestart({ words }: EtcdTrio, agent: RestartAgent): Promise<void> {
+    const to = (await run<MemberList>(['member', 'list', ...words])).data.members[0]?.version ?? '';
+    const hook = ['--hook-restart', agent.hook()];
+    await run(['upgrade', 'plan', '--soak', '0s', '--to', to, ...words, ...hook, '-o', 'up.yaml']);
+  }
+
   it('of the embedded engine, by the commands of its practice cluster', async () => {
     const lab = ['--lab', 'lab'];
     assert.equal((await run(['lab', 'up', '--dir', 'lab'])).exit.code, 0);
@@ -68,20 +74,7 @@ describe('live: a rolling restart', function () {
       await trio.run(name, '3.5', { awaitLeader: false });
     });
     try {
-      const to = (await run<MemberList>(['member', 'list', ...trio.words])).data.members[0]?.version ?? '';
-      await run([
-        'upgrade',
-        'plan',
-        '--soak',
-        '0s',
-        '--to',
-        to,
-        ...trio.words,
-        '--hook-restart',
-        agent.hook(),
-        '-o',
-        'up.yaml',
-      ]);
+      await planRestart(trio, agent);
       const paused = await run<UpgradeReport>(['upgrade', 'run', 'up.yaml', '--execute']);
       assert.equal(paused.exit.code, 8);
       assert.match(paused.findings[0]?.message ?? '', /was not restarted/);
@@ -103,20 +96,7 @@ describe('live: a rolling restart', function () {
       await trio.run(name, '3.5', { awaitLeader: false });
     });
     try {
-      const to = (await run<MemberList>(['member', 'list', ...trio.words])).data.members[0]?.version ?? '';
-      await run([
-        'upgrade',
-        'plan',
-        '--soak',
-        '0s',
-        '--to',
-        to,
-        ...trio.words,
-        '--hook-restart',
-        agent.hook(),
-        '-o',
-        'up.yaml',
-      ]);
+      await planRestart(trio, agent);
       const upgrade = ['upgrade', 'run', 'up.yaml', '--execute'];
       const cut = await run([...upgrade, '--time-limit', '8s']);
       assert.equal(cut.exit.code, 8, JSON.stringify(cut));

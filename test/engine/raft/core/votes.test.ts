@@ -7,6 +7,9 @@ import { step } from '../../../../src/engine/raft/core/step.ts';
 import { importWithBugs } from '../../../helpers/planted-bugs.ts';
 import { IDS, memberWith, tick, hear, leaderWith, last } from '../../../helpers/lone-member.ts';
 
+const NO_NEWS = { commit: 0, round: 1, newest: 0, doubtMs: 0, hasAmnesia: false };
+const HEARTBEAT = { kind: 'heartbeat', from: 'c', to: 'a', term: 5, ...NO_NEWS } as const;
+
 describe('core: votes', () => {
   const request = (term: number, lastTerm: number, lastIndex: number, from = 'b'): VoteRequest => ({
     kind: 'vote',
@@ -53,17 +56,7 @@ describe('core: votes', () => {
 
   it('who hears a leader refuses without raising its term, unless the leader asked for it', () => {
     const member = memberWith([1, 1, 2], { term: 5 });
-    hear(member, {
-      kind: 'heartbeat',
-      from: 'c',
-      to: 'a',
-      term: 5,
-      commit: 0,
-      round: 1,
-      newest: 0,
-      doubtMs: 0,
-      hasAmnesia: false,
-    });
+    hear(member, HEARTBEAT);
     tick(member, 1);
     for (const [ticks, isTransfer, term] of [
       [0, false, 5],
@@ -79,17 +72,7 @@ describe('core: votes', () => {
 
   it('lets go of contact after 150 ms', () => {
     const member = memberWith([1, 1, 2], { term: 5 });
-    hear(member, {
-      kind: 'heartbeat',
-      from: 'c',
-      to: 'a',
-      term: 5,
-      commit: 0,
-      round: 1,
-      newest: 0,
-      doubtMs: 0,
-      hasAmnesia: false,
-    });
+    hear(member, HEARTBEAT);
     tick(member, 1);
     tick(member, 14);
     hear(member, request(6, 2, 3));
