@@ -58,7 +58,6 @@ async function follow(name: string, ...more: string[]) {
     path.join(trio.root, 'n1'),
     ...trio.words,
     ...repoOf(name),
-    '--no-encryption',
     ...flags,
   ]);
   const isReady = () =>
