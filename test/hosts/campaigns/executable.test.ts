@@ -1,5 +1,5 @@
 // The four jobs, with the commands of the README, as an operator does them who has only the executable. To try the file
-// of a release, name it in RAFT_INSPECTOR_EXECUTABLE. Otherwise one is built from the Node that runs this test.
+// of a release, name it in RAFT_INSPECTOR_EXECUTABLE. Otherwise one is built with the Node of a release.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
