@@ -171,6 +171,23 @@ export class UnreachableError extends InspectorError {
   }
 }
 
+/** Another command has taken the lock since this one held it. Nothing may follow, not even a clean-up. */
+export class OvertakenError extends InspectorError {
+  readonly code = 'OVERTAKEN';
+  readonly exitCode = EXIT.unreachable;
+
+  /** @param successor Null if it is not known who that was. */
+  constructor(
+    readonly subject: string,
+    readonly successor: string | null,
+  ) {
+    super(
+      `this command has lost its lock on ${subject}, and was taken over by ${successor ?? 'another command'}. It takes no further step`,
+      'Ask that operator, or run doctor, before you change anything. What this command has found may no longer be true',
+    );
+  }
+}
+
 /** The operator stopped or declined before anything was changed. */
 export class DeclinedError extends InspectorError {
   readonly code = 'DECLINED';

@@ -59,7 +59,7 @@ const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
     try {
       console.error('locked');
       const { stdout } = await host.run(SCRIPT);
-      lock.check();
+      await lock.confirm();
       return stdout;
     } finally {
       await lock.release();

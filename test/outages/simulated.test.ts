@@ -55,7 +55,16 @@ describe('simulated outages', () => {
   it(`keeps its promises for ${SEEDS} seeds with events during recoveries and planned changes`, async () => {
     const outcomes = await keepPromises(SEEDS, { events: 3 });
     const told = outcomes.flatMap(({ trail }) => trail).join('\n');
-    for (const event of ['killed', 'loses its power', 'boots', 'carol$', 'bob$ recover undo', 'the neighbour'])
+    for (const event of [
+      'killed',
+      'loses its power',
+      'boots',
+      'carol$',
+      'bob$ recover undo',
+      'the neighbour',
+      'taken over by',
+      '-vpn',
+    ])
       assert.ok(told.includes(event), `no story has "${event}"`);
   });
 

@@ -112,7 +112,7 @@ export const CLAUSES: Record<string, (servers: HostServer[]) => Promise<void>> =
     for (const holder of ['alice', 'carol']) {
       const lock = await lockHosts(hostsOf(servers), holder);
       assert.equal((await servers[0].host.run('echo in')).stdout, 'in\n');
-      lock.check();
+      await lock.confirm();
       await lock.release();
     }
   },

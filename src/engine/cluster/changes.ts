@@ -4,31 +4,19 @@ import type { ChangeKind, ChangeRecord } from '../model/change-record.ts';
 
 /**
  * Chooses among the copies of one kind of record. A host that was away holds an older one.
- * @returns The record that counts, and another unfinished one of which it knows nothing.
+ * @returns The record that counts, and another change of which it knows nothing. No clock can say which of those came first.
  */
 export function chooseRecord(copies: readonly ChangeRecord[]): {
   record: ChangeRecord | null;
   rival: ChangeRecord | null;
 } {
-  const isOutdated = (copy: ChangeRecord): boolean =>
-    copies.some((other) => (other.id === copy.id ? other.serial > copy.serial : other.replaces.includes(copy.id)));
-  // Only changes that have never met are ordered by their times.
   const [record = null, ...others] = copies
-    .filter((copy) => !isOutdated(copy))
-    .toSorted((a, b) => b.updatedAt.localeCompare(a.updatedAt));
-  const rival = others.find((other) => other.isOpen && record?.isOpen === true && other.id !== record.id);
-  return { record, rival: rival ?? null };
-}
-
-/**
- * Finds the hosts that this operator names differently than the last one, for example by their addresses. A name that is
- * still in use, or that two hosts claim, may have come with the copy of a disk.
- * @param hosts Each with the name in its copy of the record, if it has one.
- */
-export function findRenamedHosts(hosts: readonly { now: string; before: string | undefined }[]): Map<string, string> {
-  const isUnique = (name: string): boolean =>
-    hosts.every(({ now }) => now !== name) && hosts.filter(({ before }) => before === name).length === 1;
-  return new Map(hosts.flatMap(({ now, before }) => (before !== undefined && isUnique(before) ? [[before, now]] : [])));
+    .filter((copy) => !copies.some((other) => other.id !== copy.id && other.replaces.includes(copy.id)))
+    .toSorted((a, b) => b.generation - a.generation || b.serial - a.serial || a.id.localeCompare(b.id));
+  const rivals = [...new Set(others.map(({ id }) => id))]
+    .filter((id) => id !== record?.id)
+    .flatMap((id) => others.find((other) => other.id === id) ?? []);
+  return { record, rival: rivals.find(({ isOpen }) => isOpen) ?? rivals[0] ?? null };
 }
 
 /** Whether a record is about these members, and not about an earlier cluster in the same place. */

@@ -1,6 +1,7 @@
 // A server is stopped only if it is certain which member it is, the cluster can do without that member, and no data
 // ends with its process.
 import { DriftError, RefusedError } from '../errors.ts';
+import type { EndpointState } from '../live/endpoint-state.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../live/member-list.ts';
 import type { RunningHook } from '../model/change-record.ts';
 import { describeLostFiles, type LostFile } from '../model/lost-files.ts';
@@ -140,6 +141,19 @@ export function refuseServingMember(name: string): DriftError {
   return new DriftError(
     'hosts-changed',
     `${name} serves a cluster now, which it did not at the time of the preview`,
+    'It was left running. Run the command without --execute and --confirm to see the new preview',
+  );
+}
+
+/** Refuses to stop a server that has got other data since it was seen. One that does not answer shows nothing. */
+export function refuseOtherServer(name: string, seen: EndpointState, now: EndpointState): DriftError | null {
+  const field = (['clusterId', 'memberId'] as const).find(
+    (id) => seen[id] !== null && now[id] !== null && seen[id] !== now[id],
+  );
+  if (field === undefined) return null;
+  return new DriftError(
+    'hosts-changed',
+    `${name} has the ${field === 'clusterId' ? 'cluster' : 'member'} id ${now[field]} now, and had ${seen[field]} at the time of the preview`,
     'It was left running. Run the command without --execute and --confirm to see the new preview',
   );
 }

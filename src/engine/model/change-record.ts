@@ -21,10 +21,27 @@ export const RUNNING_HOOK = z.object({
 });
 export type RunningHook = z.infer<typeof RUNNING_HOOK>;
 
+/** What tells a machine from all others, whatever it is called. See `sites/machine-mark.ts`. */
+export const MACHINE_MARK = z.object({ system: text, links: texts });
+export type MachineMark = z.infer<typeof MACHINE_MARK>;
+
+/** A host under the name that an operator has given it. A pod or a container has only one name, and no mark. */
+const KNOWN_HOST = z.object({ name: text, machine: MACHINE_MARK.nullable() });
+export type KnownHost = z.infer<typeof KNOWN_HOST>;
+
+/** What a line means is up to the workflow that writes it. */
+const JOURNAL_LINE = z.looseObject({ at: z.string(), event: z.string() });
+export type JournalLine = Readonly<Record<'at' | 'event', string>>;
+
+export const RECORD_FORMAT = 2;
+
 export const CHANGE_RECORD = z.object({
-  format: z.literal(1),
+  format: z.literal(RECORD_FORMAT),
   kind: z.enum(CHANGE_KINDS),
   id: text,
+  /** The generation and the call of the command that has written it. A later command has a higher generation. */
+  generation: z.number().int().nonnegative(),
+  call: text,
   /** Counts the writes of this change, so that its newest copy is found without a clock. */
   serial: z.number().int(),
   /** The changes of the same kind that this one has taken the place of. */
@@ -34,10 +51,9 @@ export const CHANGE_RECORD = z.object({
   command: text,
   args: texts,
   operators: texts,
-  /** The name by which the last operator knew the host of this copy. */
-  host: text.optional(),
+  /** The hosts, under the names that the lines use. */
+  hosts: z.array(KNOWN_HOST).max(1000).readonly(),
   startedAt: time,
-  updatedAt: time,
   /** What the operator has confirmed, as a sentence. */
   intent: text,
   loss: z
@@ -51,7 +67,9 @@ export const CHANGE_RECORD = z.object({
   /** For each member that this or an earlier change was to remove, the words that named it. */
   leaving: z.array(texts).max(1000).readonly(),
   hook: RUNNING_HOOK.nullable(),
-  /** The journal and the plan, by their names. */
+  /** The journal. */
+  lines: z.array(JOURNAL_LINE).readonly(),
+  /** The plans to which it refers, by their names. */
   files: z.record(z.string(), z.string()),
 });
 export type ChangeRecord = z.infer<typeof CHANGE_RECORD>;

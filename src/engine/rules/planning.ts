@@ -28,7 +28,8 @@ export const READING = {
       remedy: 'Make a new plan with this version.',
     },
     'journal-newer': {
-      cause: 'The journal in the data directory has lines that this version does not know.',
+      cause:
+        'The journal in the data directory, or the record of a change, has a format that this version does not know.',
       remedy: 'Continue with the version that wrote it, or a newer one.',
     },
   },

@@ -37,9 +37,10 @@ export interface Host {
   reach(address: string, timeoutMs: number, options?: ReachOptions): Promise<Reach>;
   /**
    * For `lockHosts`. Until it is set to null, this shell code runs before each script that runs as root, and bars the
-   * script by failing. It defines the function `leave`, which is called after the script.
+   * script by failing. It defines the function `leave`, which is called after the script, and the variable `successor`.
+   * @param isLocked Whether a call that does not end holds the lock.
    */
-  guard?(script: string | null): void;
+  guard?(script: string | null, isLocked?: boolean): void;
   /** Ends the connection. A later call opens a new one. */
   close(): Promise<void>;
 }

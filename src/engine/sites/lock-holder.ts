@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto';
-import { RefusedError } from '../errors.ts';
+import { OvertakenError, RefusedError } from '../errors.ts';
 import { printable } from '../model/control-characters.ts';
 import { tryParseJson } from '../model/is-record.ts';
 import { showMoment } from '../model/measure-words.ts';
+import { settleAll } from '../system/parallel.ts';
 import { hasProcessEnded, thisPlace } from '../system/process-end.ts';
-import { lockLost } from './script.ts';
+import { HostError } from './host.ts';
 import type { Holder, HostLock } from './transport.ts';
 
 export type { Holder };
@@ -14,7 +15,7 @@ const openCalls = new Set<string>();
 
 /** Tells the commands that a holder calls, for example from a hook, whose lock they share. */
 const CALLER_VARIABLE = 'RAFT_INSPECTOR_LOCK';
-const CALLER = /^[\da-f]{16}$/.exec(process.env[CALLER_VARIABLE] ?? '')?.[0];
+const [, CALLER, CALLER_GENERATION] = /^([\da-f]{16})\.(\d{1,15})$/.exec(process.env[CALLER_VARIABLE] ?? '') ?? [];
 
 export function thisOrigin(): string {
   return `${process.getuid?.()}@${thisPlace()}`;
@@ -23,41 +24,38 @@ export function thisOrigin(): string {
 export function newHolder(name: string): Holder {
   const call = CALLER ?? randomBytes(8).toString('hex');
   openCalls.add(call);
-  return { name, since: new Date().toISOString(), origin: thisOrigin(), pid: process.pid, call };
+  const generation = Number(CALLER_GENERATION ?? 0);
+  return { name, since: new Date().toISOString(), origin: thisOrigin(), pid: process.pid, call, generation };
 }
 
 /** Until the returned function is called, the programs that this process starts share the holder's lock. */
-export function shareWithChildren({ call }: Holder): () => void {
-  process.env[CALLER_VARIABLE] = call;
+export function shareWithChildren({ call, generation }: Holder): () => void {
+  process.env[CALLER_VARIABLE] = `${call}.${generation}`;
   return () => {
     if (CALLER === undefined) Reflect.deleteProperty(process.env, CALLER_VARIABLE);
   };
 }
 
 /** Whether the holder is a running command that has called this one. */
-export function isCaller(other: Holder): boolean {
+export function isCaller(other: Pick<Holder, 'origin' | 'pid' | 'call'>): boolean {
   return other.call === CALLER && other.pid !== process.pid && !hasEnded(other);
 }
 
 /** The lock of a command that shares that of its caller. */
-export const SHARED_LOCK: Held & HostLock = {
-  check: () => undefined,
-  isLost: () => false,
-  release: () => Promise.resolve(),
-};
+export const SHARED_LOCK: HostLock = { confirm: () => Promise.resolve(), release: () => Promise.resolve() };
 
 export function releaseHolder({ call }: Holder): void {
   openCalls.delete(call);
 }
 
 /** Whether the holder was a run of this user on this machine, and is over. */
-export function hasEnded(other: Holder): boolean {
+export function hasEnded(other: Pick<Holder, 'origin' | 'pid' | 'call'>): boolean {
   if (other.origin !== thisOrigin()) return false;
   if (other.pid === process.pid) return !openCalls.has(other.call);
   return hasProcessEnded({ pid: other.pid });
 }
 
-export function describeHolder({ name, since }: Holder): string {
+export function describeHolder({ name, since }: Pick<Holder, 'name' | 'since'>): string {
   return printable(`${name} since ${showMoment(since)}`);
 }
 
@@ -75,35 +73,55 @@ export function parseHolder(text: string): Holder | null {
   return typeof holder?.name === 'string' && typeof holder.since === 'string' && holder.pid > 0 ? holder : null;
 }
 
-/** The lock of one host. */
-export interface Held {
-  isLost(): boolean;
-  release(): Promise<void>;
+export class LockLostError extends HostError {
+  constructor(host: string) {
+    const message = `the lock on ${host} was lost with its connection, so another operator may hold it now`;
+    super(host, 'dropped', message, 'Run the same command again');
+  }
+}
+
+export function lockLost(host: string, successor: Holder | null): LockLostError | OvertakenError {
+  return successor === null ? new LockLostError(host) : new OvertakenError(host, describeHolder(successor));
+}
+
+/** The lock of one host. The optional fields are for a lock that can be lost without anybody taking it. */
+export interface Held extends HostLock {
+  /** The holders whose generations the host has kept. */
+  readonly last?: readonly Holder[];
+  /** Makes the host keep the generation of this holder. */
+  stamp?(): Promise<void>;
 }
 
 /**
  * Whoever gets the first host gets them all. The others are taken together, so that their waits overlap. If one cannot
- * be locked, those that were are given back.
+ * be locked, those that were are given back. Only then does a generation begin, so a refused command overtakes nobody.
  */
 export async function lockEach<T extends { readonly name: string }>(
   hosts: readonly T[],
   me: Holder,
   acquire: (host: T, me: Holder) => Promise<Held>,
 ): Promise<HostLock> {
-  const held: [T, Held][] = [];
-  const check = (): void => {
-    for (const [host, lock] of held) if (lock.isLost()) throw lockLost(host.name);
+  const held: Held[] = [];
+  const isAgain = me.generation > 0;
+  const release = async (isFenced?: boolean): Promise<void> => {
+    await Promise.all(held.splice(0).map((lock) => lock.release(isFenced)));
   };
-  const release = async (): Promise<void> => {
-    await Promise.all(held.splice(0).map(([, lock]) => lock.release()));
+  const take = async (host: T): Promise<void> => {
+    const lock = await acquire(host, me);
+    held.push(lock);
+    const successor = lock.last?.find(({ call, generation }) => call !== me.call && generation >= me.generation);
+    if (isAgain && successor !== undefined) throw lockLost(host.name, successor);
   };
-  const take = async (host: T) => held.push([host, await acquire(host, me)]);
   const sorted = [...new Set(hosts)].sort((a, b) => (a.name < b.name ? -1 : 1));
-  for (const batch of [sorted.slice(0, 1), sorted.slice(1)]) {
-    const failed = (await Promise.allSettled(batch.map(take))).find((end) => end.status === 'rejected');
-    if (failed === undefined) continue;
-    await release();
-    throw failed.reason;
+  try {
+    for (const batch of [sorted.slice(0, 1), sorted.slice(1)]) await settleAll(batch.map(take));
+    const generations = held.flatMap(({ last = [] }) => last.map(({ generation }) => generation));
+    if (held.some(({ last }) => last !== undefined))
+      me.generation ||= 1 + Math.max(0, ...generations.filter(Number.isSafeInteger));
+    await settleAll(held.map(async (lock) => lock.stamp?.()));
+  } catch (error) {
+    await release(isAgain);
+    throw error;
   }
-  return { check, release };
+  return { confirm: async () => void (await settleAll(held.map((lock) => lock.confirm()))), release };
 }

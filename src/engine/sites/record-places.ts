@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { CheckFailedError } from '../errors.ts';
+import type { MachineMark } from '../model/change-record.ts';
 import { makeDirectories, readSmallFile, replaceDurably } from '../system/durable.ts';
 import { REAL_FILES } from '../system/file-ops.ts';
 import { orElse } from '../system/or-else.ts';
@@ -11,12 +12,14 @@ import { shellScript } from '../system/shell-script.ts';
 import { machineOf } from './containers/container-host.ts';
 import type { Host, HostResult } from './host.ts';
 import { parseHolder } from './lock-holder.ts';
+import { parseMachineMark } from './machine-mark.ts';
 import type { HostServer } from './servers/find-server.ts';
 import type { RecordPlace } from './transport.ts';
 import { transportOf } from './transports.ts';
 
 const MAX_FILE_BYTES = 8 * 1024 ** 2;
 const MAX_FILES = 8;
+const STATE_ON_HOSTS = '/var/lib/raft-inspector';
 /** A host that has just failed must not hold up a step for long. */
 const CALL_MS = 8000;
 
@@ -30,7 +33,7 @@ export async function placesBeside(servers: readonly RecordedServer[]): Promise<
     // A machine may run several clusters.
     const name = recordName(product.name, host.container === undefined ? data.dataDir : host.name.replace(/^.*\//, ''));
     const machine = machineOf(host);
-    return { ...(machine === null ? placeOnThisMachine(name) : placeOnHost(machine, name)), host: host.name };
+    return machine === null ? placeOnThisMachine(name) : placeOnHost(machine, name);
   });
 }
 
@@ -53,12 +56,17 @@ function placeOnHost(host: Host, record: string): RecordPlace {
     if (code === 0) return stdout;
     throw new CheckFailedError(stderr.trim().split('\n')[0] || `exit ${code}`, '');
   };
+  let machine: MachineMark | null = null;
   return {
     name: host.name,
+    locate: (name) => `${host.name}:${STATE_ON_HOSTS}/changes/${record}/${name}`,
+    knownAs: () => ({ name: host.name, machine }),
     async read() {
       const args = [record, String(MAX_FILE_BYTES)];
       const limits = { maxBytes: MAX_FILES * MAX_FILE_BYTES, timeoutMs: 4 * CALL_MS };
-      const parts = output(await host.run(shellScript('sites/shell/record-read.sh'), args, limits)).split('\0');
+      const printed = output(await host.run(shellScript('sites/shell/record-read.sh'), args, limits));
+      const [mark = '', ...parts] = printed.split('\0');
+      machine = parseMachineMark(mark);
       return new Map(parts.flatMap((name, at) => (at % 2 === 0 && name ? [[name, parts[at + 1] ?? ''] as const] : [])));
     },
     async write(name, text) {
@@ -98,6 +106,7 @@ function placeOnThisMachine(record: string): RecordPlace {
   return {
     name: directory,
     isPrivate: true,
+    locate: (name) => path.join(directory, name),
     read: () => attempt(() => new Map(listFiles().slice(0, MAX_FILES).map(readFile))),
     write: (name, text) =>
       attempt(() => {

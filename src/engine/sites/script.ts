@@ -8,6 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import { UnreadableError, UsageError } from '../errors.ts';
 import { singleQuoted } from '../model/shell-quote.ts';
 import { HostError, type HostResult, type HostRunOptions } from './host.ts';
+import { lockLost, parseHolder } from './lock-holder.ts';
 
 export const RUN_LINE = 'LC_ALL=C; IFS= read -r line && eval "$line"';
 /** Runs the first line of its input. It has no character that csh or fish would read differently than sh. */
@@ -37,6 +38,8 @@ const MAX_INLINE_CHARACTERS = 16 * 1024;
 const MAX_WORDS_BYTES = 4096;
 /** Begins each mark. Text rarely holds it, so output is almost never held back as the possible start of a mark. */
 const MARK_START = 0x1e;
+/** Takes the place of the exit code if the guard fails. The holder that has taken over follows it. */
+const BARRED = 'barred ';
 
 export interface ScriptCall extends HostRunOptions {
   readonly script: string;
@@ -94,7 +97,9 @@ function request(call: ScriptCall, id: string): string {
     inputText === undefined ? `${command} </dev/null` : `printf %s ${oneLineWord(inputText)} | ${command}`;
   const run = `${staysOpen ? withInput : command}; code=$?`;
   const guarded =
-    guard === null ? run : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${run}; leave; else code=barred; fi`;
+    guard === null
+      ? run
+      : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${run}; leave; else code="${BARRED}$successor"; fi`;
   // Under sudo's NOEXEC, the shell runs, but can start nothing, not even another shell.
   const noexec = usesSudo ? 'case $code in 126|127) /bin/sh -c : 2>/dev/null || code=noexec ;; esac; ' : '';
   const line = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${noexec}${markBoth('"$code"')}`;
@@ -116,7 +121,7 @@ async function* splitAtMarks(stream: Readable, id: string): AsyncGenerator<Buffe
     let at = rest.indexOf(prefix);
     for (let end; at >= 0 && (end = rest.indexOf('\n', at)) >= 0; at = rest.indexOf(prefix)) {
       if (at > 0) yield rest.subarray(0, at);
-      yield rest.toString('latin1', at + prefix.length, end);
+      yield rest.toString('utf8', at + prefix.length, end);
       rest = rest.subarray(end + 1);
     }
     if (at < 0) {
@@ -140,6 +145,7 @@ export function checkCall(host: string, call: ScriptCall): void {
  * Runs a script through a program that leads to `LINE_RUNNER`. It returns as soon as the script has ended, even if a
  * daemon that the script started keeps the pipes open.
  * @throws {HostError} `timeout`, or `dropped` if the guard bars the script.
+ * @throws {OvertakenError} If it does so because another command has locked the host.
  * @throws {UnreadableError} If the script prints more than `maxBytes`.
  * @throws The error of `input` or `output`, or the reason of `signal`.
  */
@@ -233,7 +239,7 @@ export async function runScript(
   signal?.removeEventListener('abort', onAbort);
 
   if (failures.length > 0) throw failures[0];
-  if (seen.code === 'barred') throw lockLost(host);
+  if (seen.code?.startsWith(BARRED) === true) throw lockLost(host, parseHolder(seen.code.slice(BARRED.length)));
   if (seen.code === 'noexec')
     return { reached: 'shell', words: '', exitCode, startError, isLate: false, mayNotExecute: true };
   if (seen.code !== null) return { code: Number(seen.code), stdout: stdout.text(), stderr: stderr.text() };
@@ -291,14 +297,5 @@ export function tookTooLong(host: string, ms: number): HostError {
     'timeout',
     `a command on ${host} did not finish within ${Math.ceil(ms / 1000)} s`,
     'Check the load and the disks of that host, and run the same command again',
-  );
-}
-
-export function lockLost(host: string): HostError {
-  return new HostError(
-    host,
-    'dropped',
-    `the lock on ${host} was lost with its connection, so another operator may hold it now`,
-    'Run the same command again',
   );
 }

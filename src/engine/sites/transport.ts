@@ -1,3 +1,4 @@
+import type { KnownHost } from '../model/change-record.ts';
 import type { Host } from './host.ts';
 
 /**
@@ -43,8 +44,10 @@ export interface TransportOptions {
 export interface RecordPlace {
   /** For sentences. */
   readonly name: string;
-  /** The host of the server that it is beside. Absent if it is for several. */
-  readonly host?: string;
+  /** The host that it is on, as the last `read` has found it. */
+  knownAs?(): KnownHost;
+  /** Where the operator finds a file. */
+  locate?(name: string): string;
   /** Set if it is the one place for all servers of the cluster. */
   readonly isShared?: true;
   /** Set if it is on this machine, where other operators do not find it. */
@@ -66,12 +69,19 @@ export interface Holder {
   readonly pid: number;
   /** Tells the locks of one process apart. */
   readonly call: string;
+  /** Orders the commands that have locked the same host. It is 0 before the first lock, and where no host counts them. */
+  generation: number;
 }
 
 export interface HostLock {
-  /** @throws {HostError} `dropped`, if the lock was lost with its connection, so that another operator may hold it. */
-  check(): void;
-  release(): Promise<void>;
+  /**
+   * It calls a host only if this process has been suspended.
+   * @throws {OvertakenError} If another command is known to have taken the lock.
+   * @throws {LockLostError} If it has ended with its connection. Its holder may then try to take it again.
+   */
+  confirm(): Promise<void>;
+  /** @param isFenced Keeps the hosts from running this holder's scripts once a later generation has locked them. */
+  release(isFenced?: boolean): Promise<void>;
 }
 
 export interface LockOptions {

@@ -36,7 +36,7 @@ describe('the lock on hosts', () => {
     const host = silent(localHost('lease'));
     const first = await lockHosts([host], 'alice', { leaseSeconds: 1 });
     const second = await lockHosts([localHost('lease')], 'bob').catch(() => lockHosts([localHost('lease')], 'bob'));
-    await assert.rejects(host.run('true'), { fault: 'dropped', message: /lock on lease was lost/ });
+    await assert.rejects(host.run('true'), { code: 'OVERTAKEN', message: /on lease, and was taken over by bob since/ });
     await Promise.all([first.release(), second.release()]);
     assert.equal((await host.run('true')).code, 0);
   });
@@ -44,10 +44,10 @@ describe('the lock on hosts', () => {
   it('is reported as lost when its connection ends', async () => {
     const host = localHost('lost');
     const lock = await lockHosts([host], 'alice');
-    lock.check();
+    await lock.confirm();
     await host.close();
     await (await lockHosts([localHost('lost')], 'bob')).release();
-    assert.throws(() => lock.check(), { fault: 'dropped' });
+    await assert.rejects(lock.confirm(), { fault: 'dropped' });
     await lock.release();
   });
 });

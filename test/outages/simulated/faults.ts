@@ -208,6 +208,16 @@ export const FAULTS: readonly PlantedFault[] = [
     choices: { job: 'upgrade', product: 'vault', events: 3 },
   },
   {
+    id: 'woken',
+    title: 'a command that has slept takes its lock again after a colleague has had it',
+    edits: [
+      ['engine/sites/lock-holder.ts', 'const isAgain = me', 'const isAgain = !PLANTED && me'],
+      ['engine/operations/change/change.ts', 'hostLock?.release(true)', 'hostLock?.release(!PLANTED)'],
+    ],
+    breaks: 'one-change',
+    choices: { job: 'drill', product: 'vault', events: 3 },
+  },
+  {
     id: 'forgets-crash',
     title: 'an upgrade goes on past a member that has crashed and come back',
     edits: [

@@ -191,6 +191,7 @@ export class Team {
   private async goOn(repairBy: (operator: Operator) => Repair) {
     const { stage, chance, alice, bob } = this;
     stage.hadUnrest = true;
+    for (const operator of [alice, bob]) operator.usesAliases = chance.chance(0.3);
     const stale = alice.history.filter(({ words }) => idOf(words) === 'recover run');
     if (chance.chance(0.2)) await this.rebuildMember(bob);
     if (chance.chance(0.6)) await this.repairAndWrite(repairBy(bob));
@@ -260,7 +261,7 @@ export class Team {
     const { machines } = this.stage.world;
     const down = machines.filter(({ leader }) => leader === null);
     const { name } = this.chance.pick(down.length > 0 ? down : machines);
-    return operator.previewAndExecute(['member', 'replace', name, name, ...operator.hosts]);
+    return operator.previewAndExecute(['member', 'replace', name, operator.spell(name), ...operator.hosts]);
   }
 
   private async planAndUpgrade(operator: Operator, flags: readonly string[] = []): Promise<Ended> {

@@ -7,7 +7,7 @@ import { Laptop } from './scheduler.ts';
 import type { Stage } from './stage.ts';
 import { type Ended, flagIn, idOf, type } from './terminal.ts';
 import type { Unrest } from './unrest.ts';
-import { JOINS_THROUGH } from './world.ts';
+import { ALIAS, JOINS_THROUGH, withoutAlias } from './world.ts';
 
 const REFUSALS: readonly (number | null)[] = [EXIT.usage, EXIT.refused, EXIT.drift];
 const LOCKS = ['hosts-locked', 'upgrade-running', 'change-running'];
@@ -40,6 +40,8 @@ function isAnnounced(preview: Ended, { problem }: Ended): boolean {
 export class Operator {
   /** The commands that it has executed. */
   readonly history: Ended[] = [];
+  /** Whether it calls the hosts by their second names. */
+  usesAliases = false;
   private readonly laptop: Laptop;
 
   constructor(
@@ -53,7 +55,13 @@ export class Operator {
   /** The flag that names the hosts. */
   get hosts(): string[] {
     const { inPods, machines } = this.stage.world;
-    return inPods ? ['--statefulset', 'simulated/host'] : ['--host', machines.map(({ name }) => name).join()];
+    return inPods
+      ? ['--statefulset', 'simulated/host']
+      : ['--host', machines.map(({ name }) => this.spell(name)).join()];
+  }
+
+  spell(name: string): string {
+    return withoutAlias(name) + (this.usesAliases && !this.stage.world.inPods ? ALIAS : '');
   }
 
   /** @param work Takes the place of a shipped command. */
@@ -153,7 +161,9 @@ export class Operator {
    */
   private isStillBroken({ problem, words, exit }: Ended): boolean {
     const rule = problem?.rule ?? '';
-    const isKeptAway = this.stage.world.machines.some(({ name, isOn }) => !isOn && name === flagIn(words, '--keep'));
+    const isKeptAway = this.stage.world.machines.some(
+      ({ name, isOn }) => !isOn && name === withoutAlias(flagIn(words, '--keep') ?? ''),
+    );
     const needsConsent = rule === 'hosts-changed' || (exit === EXIT.usage && !words.includes('--confirm'));
     const lasts = this.unrest.lasts || this.stage.world.machines.some(({ isCut }) => isCut);
     return LASTING_CAUSES.includes(rule) || (lasts && (needsConsent || isKeptAway));

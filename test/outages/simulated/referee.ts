@@ -6,7 +6,7 @@ import type { RunReport } from '../../../src/engine/model/run-report.ts';
 import { acknowledgedOn, demand, restartsOnlySource, watchRun } from './checks.ts';
 import type { Stage, Typed } from './stage.ts';
 import { type Ended, flagIn, idOf } from './terminal.ts';
-import { JOINS_THROUGH, lastOf, type Machine, membersOf } from './world.ts';
+import { JOINS_THROUGH, lastOf, type Machine, membersOf, withoutAlias } from './world.ts';
 
 /**
  * No tool can see what happens between its last look and its step. That takes a few calls of at most 10 ms here, and
@@ -108,8 +108,8 @@ export class Referee {
     return leaders.some(isFull);
   }
 
-  private couldSee({ disturbedAtMs }: Typed): boolean {
-    return disturbedAtMs === null || this.stage.scheduler.nowMs - disturbedAtMs > UNSEEN_MS;
+  private couldSee({ disturbedAtMs, process }: Typed): boolean {
+    return disturbedAtMs === null || this.stage.scheduler.nowMs - Math.max(disturbedAtMs, process.wokeAtMs) > UNSEEN_MS;
   }
 
   /** Whether the operator has confirmed that the cluster of these machines stops serving. */
@@ -121,7 +121,8 @@ export class Referee {
       return words.includes(OUTAGE_DRILL) && (what.startsWith('kill') || members.some(({ swaps }) => swaps.length > 0));
     if (idOf(words) === 'upgrade run') return words.includes('--confirm');
     // The preview has said that the named host serves another cluster.
-    const isReplaced = idOf(words) === 'member replace' && members.some(({ name }) => name === words[3]);
+    const isReplaced =
+      idOf(words) === 'member replace' && members.some(({ name }) => name === withoutAlias(words[3] ?? ''));
     if (isReplaced && words.includes('--confirm') && world.leaders.length > 1) return true;
     if (decided === undefined) return false;
     const { decision } = decided;

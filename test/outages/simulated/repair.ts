@@ -10,7 +10,7 @@ import { bringBack, switchOffLostNodes } from './pods.ts';
 import { listMembers } from './present.ts';
 import type { Stage } from './stage.ts';
 import { type Ended, idOf } from './terminal.ts';
-import type { Machine, World } from './world.ts';
+import { ALIAS, type Machine, type World } from './world.ts';
 
 const ROUNDS = 8;
 const NO_FLAGS: Flags = { keep: null, replace: [], overrides: [] };
@@ -101,12 +101,13 @@ export class Repair {
   }
 
   private preview({ keep, replace, overrides }: Flags): Promise<Ended> {
+    const spell = (name: string): string => this.operator.spell(name);
     return this.operator.type([
       'recover',
       'run',
       ...this.operator.hosts,
-      ...(keep === null ? [] : ['--keep', keep]),
-      ...(replace.length === 0 ? [] : ['--replace', replace.join()]),
+      ...(keep === null ? [] : ['--keep', spell(keep)]),
+      ...(replace.length === 0 ? [] : ['--replace', replace.map(spell).join()]),
       ...overrides.flatMap((rule) => ['--override', rule]),
     ]);
   }
@@ -182,6 +183,7 @@ export class Repair {
   private answer(refusal: InspectorError, { dispute }: Decision, flags: Flags): Flags | null {
     const { world, tally } = this;
     const rule = refusal instanceof RefusedError ? refusal.rule : 'no-source';
+    const hint = refusal.hint.replaceAll(ALIAS, '');
     tally.questions.push(rule);
     const score = (machine: Machine): number =>
       2 * acknowledgedOn(world, [machine]).length + Number(machine.leader !== null);
@@ -190,7 +192,7 @@ export class Repair {
     const usable = world.reachable.filter((machine) => machine.disk?.damage === null && !isOut(machine));
     const [best] = usable.toSorted((a, b) => score(b) - score(a));
     if (best !== undefined && world.machines.some(isOut)) return { ...flags, keep: best.name };
-    const [, keep, givenUp] = /add --keep (\S+) --replace (\S+)/.exec(refusal.hint) ?? [];
+    const [, keep, givenUp] = /add --keep (\S+) --replace (\S+)/.exec(hint) ?? [];
     if (keep !== undefined) return { ...flags, keep, replace: givenUp!.split(',') };
     if (rule === 'no-source') {
       demand(best === undefined || score(best) === 0, 'ends', `it asks for a backup, although ${best?.name} is intact`);
@@ -205,7 +207,7 @@ export class Repair {
       const { failuresTolerated } = listMembers(world, odd[0]!.leader!);
       return odd.length <= failuresTolerated ? { ...flags, replace: odd.map(({ name }) => name) } : null;
     }
-    const [, flag, word = ''] = /add --(keep|override|replace) ([\w<>-]+)/.exec(refusal.hint) ?? [];
+    const [, flag, word = ''] = /add --(keep|override|replace) ([\w<>-]+)/.exec(hint) ?? [];
     if (flag === 'override') return { ...flags, overrides: [...new Set([...flags.overrides, word])] };
     if (flag === 'replace') return { ...flags, replace: [...new Set([...flags.replace, word])] };
     if (flag !== 'keep') return flags;

@@ -13,6 +13,9 @@ export class Process {
   readonly env: Record<string, string | undefined> = {};
   /** Once this is false, none of its timers fires, and so none of its promises settles. */
   isAlive = true;
+  /** While it sleeps, its timers wait here. */
+  sleep: { readonly sinceMs: number; readonly timers: Timer[] } | null = null;
+  wokeAtMs = -Infinity;
 
   constructor(
     readonly pid: number,
@@ -22,6 +25,8 @@ export class Process {
 
 export class Timer {
   isCleared = false;
+  /** Set for a request that has left its laptop. */
+  isSent = false;
 
   constructor(
     public atMs: number,
@@ -56,6 +61,12 @@ export class Scheduler {
     return new Promise((resolve) => this.after(ms, resolve, null));
   }
 
+  wake(process: Process): void {
+    const { timers } = process.sleep!;
+    Object.assign(process, { sleep: null, wokeAtMs: this.nowMs });
+    for (const timer of timers) this.enqueue(Object.assign(timer, { atMs: this.nowMs }));
+  }
+
   noteChange(): void {
     this.changedAtMs = this.nowMs;
   }
@@ -87,7 +98,8 @@ export class Scheduler {
   private takeNext(): Timer | undefined {
     for (;;) {
       const timer = this.timers.pop();
-      if (timer === undefined || (!timer.isCleared && timer.owner?.isAlive !== false)) return timer;
+      if (timer?.owner?.sleep && !timer.isSent) timer.owner.sleep.timers.push(timer);
+      else if (timer === undefined || (!timer.isCleared && timer.owner?.isAlive !== false)) return timer;
     }
   }
 

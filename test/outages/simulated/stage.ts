@@ -107,7 +107,8 @@ export class Stage {
     return this.call('note', write, tookMs);
   }
 
-  step<T>(what: string, change: () => T): Promise<T> {
+  /** @param isGuarded Whether its host checks the lock, so that it may also arrive after a sleep. */
+  step<T>(what: string, change: () => T, isGuarded = false): Promise<T> {
     const { command } = this;
     const take = (): T => {
       const judge = this.check(() => this.referee.watchStep(command, what));
@@ -117,10 +118,10 @@ export class Stage {
       this.check(() => judge?.());
       return result;
     };
-    return this.call('step', take, STEP_MS);
+    return this.call('step', take, STEP_MS, isGuarded);
   }
 
-  private call<T>(kind: CallKind, effect: () => T | Promise<T>, tookMs: number): Promise<T> {
+  private call<T>(kind: CallKind, effect: () => T | Promise<T>, tookMs: number, isGuarded = false): Promise<T> {
     const { scheduler, command } = this;
     const arrive = (resolve: (result: T | Promise<T>) => void): void => {
       if (scheduler.nowMs >= this.autopilotAtMs) this.runAutopilot();
@@ -128,17 +129,18 @@ export class Stage {
       if (!command.process.isAlive) return;
       const result = effect();
       this.onCall(kind, command);
-      if (tookMs > 0) scheduler.after(tookMs, () => resolve(result));
+      if (tookMs > 0 || command.process.sleep) scheduler.after(tookMs, () => resolve(result));
       else if (command.process.isAlive) resolve(result);
     };
     return new Promise((resolve, reject) => {
-      scheduler.after(LATENCY_MS * this.chance.unit(), () => {
+      const timer = scheduler.after(LATENCY_MS * this.chance.unit(), () => {
         try {
           arrive(resolve);
         } catch (error) {
           scheduler.after(error instanceof HostError ? SILENCE_MS : 0, () => reject(error as Error));
         }
       });
+      timer.isSent = !isGuarded;
     });
   }
 

@@ -1,7 +1,7 @@
-// What happens while the tool works: members fail and return, clients write, the tool is killed, a colleague steps in.
+// What happens while the tool works: members fail and return, clients write, the tool is killed or sleeps, a colleague steps in.
 import type { Prng } from '../../sim/prng.ts';
 import type { CallKind, Stage, Typed } from './stage.ts';
-import { JOINS_THROUGH, type Machine } from './world.ts';
+import { JOINS_THROUGH, LEASE_MS, type Machine } from './world.ts';
 
 /** The chance of an event just before, and again just after, a call of a command that changes something. */
 const CHANCES: Readonly<Record<CallKind, number>> = { look: 0.001, note: 0.004, step: 0.07 };
@@ -63,6 +63,7 @@ export class Unrest {
     const down = world.machines.filter(({ isRunning, pod, disk }) => !isRunning && pod === 'reported' && disk !== null);
     const events: [weight: number, happen: () => unknown][] = [
       [command === null ? 0 : 5, () => command?.kill()],
+      [command === null || command.process.sleep ? 0 : 4, () => this.suspend(command!)],
       [3, () => this.callColleague()],
       [running.length > 0 ? 4 : 0, () => this.fail(chance.pick(running))],
       [down.length > 0 ? 2 : 0, () => this.bringBack(chance.pick(down))],
@@ -75,6 +76,19 @@ export class Unrest {
     this.left -= 1;
     stage.hadUnrest = true;
     await chance.pick(events.flatMap(([weight, happen]) => Array.from({ length: weight }, () => happen)))();
+  }
+
+  /** The lid of the laptop is closed. It is opened again before the lease ends, during a colleague's work, or after it. */
+  private suspend({ process }: Typed): void {
+    const { stage, chance } = this;
+    const { scheduler } = stage;
+    process.sleep = { sinceMs: scheduler.nowMs, timers: [] };
+    stage.disturb(`the laptop of ${process.laptop.user} sleeps`, () => {});
+    const sleepMs = chance.pick([5000, 25_000, 45_000, 300_000, 300_000]);
+    if (sleepMs > LEASE_MS && chance.chance(0.8))
+      scheduler.after(LEASE_MS + 1000, () => void this.callColleague(), null);
+    const wake = (): void => stage.disturb(`the laptop of ${process.laptop.user} wakes`, () => scheduler.wake(process));
+    scheduler.after(sleepMs, wake, null);
   }
 
   private fail(machine: Machine): void {

@@ -80,9 +80,19 @@ export const FLAWS = [
 ] as const;
 export type Flaw = (typeof FLAWS)[number];
 
+export const LEASE_MS = 15_000;
+
+/** Each host has a second name, which ends like this. */
+export const ALIAS = '-vpn';
+export const withoutAlias = (name: string): string => name.replace(ALIAS, '');
+
 /** A host or a StatefulSet, as the place of a lock and of records. */
 export class Site {
   lock: { readonly holder: Holder; readonly process: Process } | null = null;
+  /** The holder of the last generation. */
+  last: Holder | null = null;
+  /** The commands that have locked it, each with its lock, or with null once only its generation is checked. */
+  readonly guards = new Map<Process, { readonly holder: Holder; readonly lock: Site['lock'] }>();
   readonly records = new Map<string, string>();
 }
 

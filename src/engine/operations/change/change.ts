@@ -1,25 +1,36 @@
 // Every command that changes a running cluster does so through one `Change`, which holds its lock, keeps its record, and
 // owns its gate.
+import { setTimeout as delay } from 'node:timers/promises';
 import { restartsMembers } from '../../cluster/changes.ts';
-import { InspectorError } from '../../errors.ts';
+import { InspectorError, OvertakenError, RefusedError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
-import { isTransient, KeysUnavailableError, resultOrError } from '../../live/failures.ts';
-import type { ChangeKind, ChangeRecord, RunningHook } from '../../model/change-record.ts';
+import { isTransient, KeysUnavailableError, resultOrError, unlessFailed } from '../../live/failures.ts';
+import {
+  type ChangeKind,
+  type ChangeRecord,
+  type JournalLine,
+  RECORD_FORMAT,
+  type RunningHook,
+} from '../../model/change-record.ts';
 import type { ConnectionFlags } from '../../model/command.ts';
+import { printable } from '../../model/control-characters.ts';
 import { type Host, HostError } from '../../sites/host.ts';
-import { type Holder, newHolder, releaseHolder, shareWithChildren } from '../../sites/lock-holder.ts';
+import { type Holder, LockLostError, newHolder, releaseHolder, shareWithChildren } from '../../sites/lock-holder.ts';
 import { type HostLock, lockHosts } from '../../sites/lock.ts';
+import { sharedPlaceOf } from '../../sites/record-places.ts';
 import { withinTimeLimit } from '../../system/time-limit.ts';
 import { retry } from '../../system/wait.ts';
 import { operatorName } from '../steps/operator.ts';
 import { Claim, describeClaim, describeKeyFailure, noLockError } from './claim.ts';
 import { Gate, type GateKeeper, type HookToRun, isLockRefusal } from './gate.ts';
 import { mayStillRun } from './hooks.ts';
-import { type Records, RecordWriter } from './records.ts';
+import { listKnownHosts, readRecords, type Records, RecordWriter, refuseLaterFormat } from './records.ts';
 
 const KEPT_STEPS = 50;
 const KEPT_HISTORY = 50;
 const ELECTION_MS = 10_000;
+/** How long a command that has lost its lock looks for the one that has taken over. */
+const SUCCESSOR_MS = 5000;
 
 export interface ChangeRequest {
   /** Such as `member replace`. */
@@ -48,6 +59,8 @@ export type Intent = Pick<ChangeRecord, 'id' | 'intent' | 'members' | 'voters'> 
   Partial<Pick<ChangeRecord, 'kind' | 'command' | 'args' | 'loss'>> & {
     /** The words that name the member which it removes. */
     readonly leaving?: readonly string[];
+    /** Is called before each write, and returns the lines so far, without anything that may hold a secret. */
+    readonly journal?: () => readonly JournalLine[];
     /** Is called before each write, and returns what has changed since the beginning. */
     readonly update?: () => Partial<Pick<ChangeRecord, 'files' | 'loss'>>;
   };
@@ -66,10 +79,13 @@ export interface OpenRecord {
 export class Change implements GateKeeper {
   readonly gate = new Gate(this);
   private readonly me: Holder;
-  private readonly unshare: () => void;
+  private unshare: (() => void) | undefined;
   private hostLock: HostLock | null = null;
   private locked: readonly Host[] = [];
+  private isLockLost = false;
   private relocking: Promise<void> | null = null;
+  /** Set once another command has had the lock. No step follows, and no record is written. */
+  private overtaken: InspectorError | null = null;
   private key: Claim | null = null;
   private ownCluster: Promise<LiveCluster> | null = null;
   /** The hook of this command, and those that earlier ones have left running. */
@@ -81,7 +97,6 @@ export class Change implements GateKeeper {
 
   private constructor(private readonly request: ChangeRequest) {
     this.me = newHolder(`${operatorName()}, ${request.command}`);
-    this.unshare = shareWithChildren(this.me);
   }
 
   /**
@@ -92,6 +107,7 @@ export class Change implements GateKeeper {
     const change = new Change(request);
     try {
       await (request.lock === 'optional' ? change.lockUsableHosts() : change.lock(request.hosts));
+      change.unshare = shareWithChildren(change.me);
       return change;
     } catch (error) {
       await change.release();
@@ -130,50 +146,63 @@ export class Change implements GateKeeper {
     await this.useKey(key, mode);
   }
 
-  /** Begins the record, or continues the one with the same id. It is written with the first step. */
-  record(records: Records, { leaving, update, ...intent }: Intent): OpenRecord {
+  /** The generation of this command, which is above those of all that it knows of. */
+  generationAfter({ generation }: Records): number {
+    return Math.max(this.me.generation, generation + 1);
+  }
+
+  /**
+   * Begins the record, or continues the one with the same id. It is written with the first step.
+   * @throws {RefusedError} `journal-newer`.
+   */
+  record(records: Records, { leaving, journal, update, ...intent }: Intent): OpenRecord {
     const kind = intent.kind ?? this.request.kind ?? 'member';
+    refuseLaterFormat(records, kind);
     const last = records.found[kind];
-    const same = last?.id === intent.id ? last : undefined;
-    const now = new Date().toISOString();
+    const known = [records.rivals[kind], last].flatMap((each) => each ?? []);
+    const same = known.find(({ id }) => id === intent.id);
+    const replaces = known.flatMap((each) => [...each.replaces, each.id]).filter((id) => id !== intent.id);
     const record: ChangeRecord = {
-      format: 1,
+      format: RECORD_FORMAT,
       kind,
       command: this.request.command,
       args: [],
       loss: null,
+      lines: [],
       files: {},
-      startedAt: now,
+      startedAt: new Date().toISOString(),
       steps: [],
       serial: 0,
-      replaces: last === undefined ? [] : [...last.replaces, last.id].slice(-KEPT_HISTORY),
       ...same,
       ...intent,
+      replaces: [...new Set(replaces)].slice(-KEPT_HISTORY),
+      generation: this.generationAfter(records),
+      call: this.me.call,
       isOpen: true,
-      updatedAt: now,
-      operators: [...new Set([...(same?.operators ?? []), operatorName()])],
+      operators: [...(same?.operators ?? []).filter((name) => name !== operatorName()), operatorName()],
+      hosts: listKnownHosts(records, same),
       leaving: [...(last?.leaving ?? []), ...(leaving === undefined ? [] : [leaving])].slice(-KEPT_HISTORY),
       hook: null,
     };
     const current = (): ChangeRecord => {
       const hook = this.listHooks()[0] ?? this.ownHook;
-      return Object.assign(record, update?.(), {
-        serial: record.serial + 1,
-        updatedAt: new Date().toISOString(),
-        hook,
-      });
+      return Object.assign(record, update?.(), journal && { lines: journal() }, { serial: record.serial + 1, hook });
     };
-    const entry = { record, writer: new RecordWriter(records, current, (text) => this.warn(text)) };
+    const entry = { record, writer: new RecordWriter(records.places, current, (text) => this.warn(text)) };
     this.recording.add(entry);
+    const write = (): Promise<void> => this.unlessOvertaken(() => entry.writer.write());
     return {
-      write: () => entry.writer.write(),
+      write,
       end: async (isOpen, isDue = false) => {
         record.isOpen = isOpen;
         if (!mayStillRun(this.ownHook)) this.ownHook = null;
-        this.recording.delete(entry);
         // A host that has failed once must not go on showing the change as unfinished.
         if (!isOpen) entry.writer.retryAll();
-        if (isDue || record.serial > 0) await entry.writer.write();
+        try {
+          if (isDue || record.serial > 0) await write();
+        } finally {
+          this.recording.delete(entry);
+        }
       },
     };
   }
@@ -183,19 +212,22 @@ export class Change implements GateKeeper {
     for (const { hook } of Object.values(found)) if (mayStillRun(hook)) this.earlierHooks.push(hook);
   }
 
-  async confirmLock(isServing: boolean): Promise<void> {
-    try {
-      this.hostLock?.check();
-    } catch (error) {
-      if (this.request.lock === 'strict') throw error;
-      this.relocking ??= this.relock().finally(() => (this.relocking = null));
-    }
-    await this.relocking;
-    if (isServing && !mayStillRun(this.ownHook)) {
-      this.ownHook = null;
-      if (this.key !== null) this.key.hook = this.listHooks()[0] ?? null;
-    }
-    if (isServing && this.key !== null) await this.useKey(this.key, 'hold', ELECTION_MS);
+  confirmLock(isServing: boolean): Promise<void> {
+    return this.unlessOvertaken(async () => {
+      await this.confirmHosts();
+      const { key } = this;
+      if (isServing && !mayStillRun(this.ownHook)) {
+        this.ownHook = null;
+        if (key !== null) key.hook = this.listHooks()[0] ?? null;
+      }
+      if (key === null) return;
+      if (isServing) await this.useKey(key, 'hold', ELECTION_MS);
+      else await key.heartbeat?.afterPause(() => this.useKey(key, 'hold'));
+    });
+  }
+
+  noteNewData(): void {
+    if (this.key !== null) this.key.hasNewData = true;
   }
 
   listHooks(): readonly RunningHook[] {
@@ -211,17 +243,66 @@ export class Change implements GateKeeper {
     // A request that is repeated is one step.
     const due = [...this.recording].filter(({ record }) => hook !== undefined || record.steps.at(-1) !== step);
     for (const { record } of due) record.steps = [...record.steps, step].slice(-KEPT_STEPS);
-    const key = hook === undefined || this.key === null ? [] : [this.useKey(this.key, 'hold')];
-    await Promise.all([...due.map(({ writer }) => writer.write()), ...key]);
+    const { key } = this;
+    const holdKey = async (): Promise<unknown> => hook !== undefined && key !== null && this.useKey(key, 'hold');
+    await this.unlessOvertaken(() => Promise.all([...due.map(({ writer }) => writer.write()), holdKey()]));
   }
 
+  /** @throws {InspectorError} If another command has taken over. That explains whatever else has gone wrong. */
   async release(): Promise<void> {
-    this.unshare();
+    const overtaken = this.overtaken ?? this.key?.overtaken ?? null;
+    this.unshare?.();
     await this.key?.release();
     this.key = null;
-    await Promise.all([this.hostLock?.release(), this.disconnect()]);
+    await Promise.all([this.hostLock?.release(overtaken !== null), this.disconnect()]);
     this.hostLock = null;
+    if (overtaken === null) for (const host of this.request.hosts) host.guard?.(null);
     releaseHolder(this.me);
+    if (overtaken !== null) throw (this.overtaken = overtaken);
+  }
+
+  private async unlessOvertaken(work: () => Promise<unknown>): Promise<void> {
+    try {
+      const known = this.overtaken ?? this.key?.overtaken ?? null;
+      if (known !== null) throw known;
+      await work();
+    } catch (error) {
+      if (error instanceof OvertakenError) this.overtaken ??= await this.withSuccessor(error);
+      throw this.overtaken ?? error;
+    }
+  }
+
+  /** A lease or a key ends with its holder, whose record may still name it. */
+  private async withSuccessor(error: OvertakenError): Promise<OvertakenError> {
+    if (error.successor !== null) return error;
+    const shared = await unlessFailed(sharedPlaceOf(this.locked));
+    const [own] = this.recording;
+    const { found } = await readRecords(shared ? [shared] : (own?.writer.places ?? []));
+    const [last] = Object.values(found).toSorted((a, b) => b.generation - a.generation);
+    const isLater =
+      last !== undefined && last.call !== this.me.call && last.generation >= (own?.record.generation ?? 0);
+    return isLater ? new OvertakenError(error.subject, printable(`${last.operators.at(-1)}, ${last.command}`)) : error;
+  }
+
+  private async confirmHosts(): Promise<void> {
+    try {
+      await this.hostLock?.confirm();
+    } catch (error) {
+      if (!(error instanceof LockLostError)) throw error;
+      if (this.request.lock === 'strict') throw (await this.findSuccessor()) ?? error;
+      this.isLockLost = true;
+    }
+    if (this.isLockLost) await (this.relocking ??= this.relock().finally(() => (this.relocking = null)));
+  }
+
+  /** A host that bars a script says who has locked it since. */
+  private async findSuccessor(): Promise<OvertakenError | undefined> {
+    const ask = async (host: Host): Promise<OvertakenError | undefined> => {
+      const answer = await resultOrError(host.run(':'));
+      return answer instanceof OvertakenError ? answer : undefined;
+    };
+    const late = delay(SUCCESSOR_MS, undefined, { ref: false });
+    return (await Promise.all(this.locked.map((host) => Promise.race([ask(host), late])))).find(Boolean);
   }
 
   private async lock(hosts: readonly Host[]): Promise<void> {
@@ -241,10 +322,14 @@ export class Change implements GateKeeper {
     this.warn(`The hosts are not locked against other operators, because ${failure.message}.`);
   }
 
-  /** A lock ends with its connection, as when a hook reboots the host. */
+  /** A lock ends with its connection, as when a hook reboots the host. It is taken again only if nobody has had it since. */
   private async relock(): Promise<void> {
-    await this.hostLock?.release();
-    await this.lockUsableHosts();
+    await this.hostLock?.release(true);
+    await this.lockUsableHosts().catch((error: unknown) => {
+      if (error instanceof RefusedError && isLockRefusal(error)) this.overtaken ??= error;
+      throw error;
+    });
+    this.isLockLost = false;
     for (const { writer } of this.recording) writer.retryAll();
   }
 

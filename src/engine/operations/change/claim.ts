@@ -3,7 +3,7 @@
 // for the whole lease, and did not change. So a key that comes back with a backup holds nobody back for longer.
 import { z } from 'zod';
 import { restartsMembers } from '../../cluster/changes.ts';
-import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { InspectorError, OvertakenError, RefusedError, UsageError } from '../../errors.ts';
 import type { LiveCluster, LockStore } from '../../live/cluster.ts';
 import { isDenied, isTransient, resultOrError, unlessFailed } from '../../live/failures.ts';
 import { CHANGE_KINDS, RUNNING_HOOK, type RunningHook } from '../../model/change-record.ts';
@@ -12,7 +12,8 @@ import { printable } from '../../model/control-characters.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import { LiftableError } from '../../model/liftable-error.ts';
 import { FINISHING_RELEASE } from '../../model/old-release.ts';
-import { describeHolder, hasEnded, type Holder, isCaller } from '../../sites/lock-holder.ts';
+import { describeHolder, hasEnded, isCaller } from '../../sites/lock-holder.ts';
+import { Heartbeat, startWatch } from '../../system/heartbeat.ts';
 import { retry, waitUntil } from '../../system/wait.ts';
 import { mayStillRun } from './hooks.ts';
 
@@ -201,9 +202,14 @@ export class Claim {
   hook: RunningHook | null = null;
   /** Set if the key belongs to an earlier version, and is left as it is. */
   foreign: FoundClaim | null = null;
+  /** Set once another command has had the key. This one never takes it again. */
+  overtaken: OvertakenError | null = null;
+  /** Set if this command has replaced data since it wrote the key, which would explain another value. */
+  hasNewData = false;
+  heartbeat: Heartbeat | undefined;
   private written: Buffer | null = null;
+  private sinceWriteMs = startWatch();
   private beat = 0;
-  private timer: NodeJS.Timeout | undefined;
   private turn: Promise<unknown> = Promise.resolve();
   private isBusy = false;
 
@@ -217,6 +223,7 @@ export class Claim {
   /**
    * Takes the key, or proves that this command still holds it.
    * @throws {RefusedError} `upgrade-running`, `change-running`.
+   * @throws {OvertakenError}
    * @throws {InspectorError} If the cluster has no keys, or this one cannot be written now.
    */
   hold(): Promise<void> {
@@ -227,7 +234,7 @@ export class Claim {
         if (left === 'leave') return;
         found = await this.write(kv, left?.value ?? null);
       }
-      this.timer ??= setInterval(() => this.renew(), BEAT_MS).unref();
+      (this.heartbeat ??= new Heartbeat(() => this.renew(), LEASE_MS, BEAT_MS)).timer.unref();
     });
   }
 
@@ -240,7 +247,7 @@ export class Claim {
 
   /** The key stays for as long as a hook may run, so that others count its member as down. */
   async release(): Promise<void> {
-    clearInterval(this.timer);
+    this.heartbeat?.stop();
     const remove = async (): Promise<void> => {
       const kv = storeOf(await this.open(false));
       if ((await readKey(kv, 'linearizable'))?.claim?.call === this.me.call)
@@ -249,7 +256,7 @@ export class Claim {
     await this.inTurn(async () => {
       const { written } = this;
       this.written = null;
-      if (written === null || mayStillRun(this.hook)) return;
+      if (written === null || this.overtaken !== null || mayStillRun(this.hook)) return;
       // The last step may have removed the member that answers, or the leader. A key that cannot be deleted expires.
       await unlessFailed(retry(remove, { timeoutMs: RELEASE_MS, intervalMs: 200, retryOn: isTransient }));
     });
@@ -277,19 +284,27 @@ export class Claim {
   }
 
   /** Whether a holder is gone for certain, because its process has ended or this command has one of its hosts. */
-  private hasDisplaced(other: Holder & Pick<Claimant, 'hosts'>): boolean {
+  private hasDisplaced(other: Claimant): boolean {
     const isFirstTry = this.written === null;
     return hasEnded(other) || (isFirstTry && other.hosts.some((host) => this.me.hosts.includes(host)));
   }
 
   /** Returns what the key holds instead, if that is not the expected value. */
   private async write(kv: LockStore, expected: Buffer | null): Promise<'written' | FoundClaim | null> {
+    if (this.overtaken !== null) throw this.overtaken;
+    const sinceAskingMs = startWatch();
     const value = Buffer.from(JSON.stringify({ ...this.me, hook: this.hook, beat: (this.beat += 1) }));
     const condition = expected === null ? ({ kind: 'absent' } as const) : ({ kind: 'value', value: expected } as const);
     const result = await kv.cas(KEY, condition, value, { timeoutMs: CALL_MS });
-    if (!result.swapped) return result.found && parseClaim(result.found.value);
-    this.written = value;
-    return 'written';
+    if (result.swapped) {
+      [this.written, this.sinceWriteMs, this.hasNewData] = [value, sinceAskingMs, false];
+      return 'written';
+    }
+    const found = result.found && parseClaim(result.found.value);
+    // A command that has taken the key over deletes it at its end.
+    const couldBeTaken = this.written !== null && !this.hasNewData && this.sinceWriteMs() > LEASE_MS / 2;
+    if (!couldBeTaken || found?.claim?.call === this.me.call) return found;
+    throw (this.overtaken = new OvertakenError('the cluster', found && describeClaim(found)));
   }
 
   /** A failure is left to the next `hold`, which comes before each step. */
@@ -297,7 +312,7 @@ export class Claim {
     if (this.isBusy) return;
     this.isBusy = true;
     const beat = async (): Promise<void> => {
-      if (this.written === null) return;
+      if (this.written === null || this.overtaken !== null) return;
       const kv = storeOf(await this.open(false));
       const found = await this.write(kv, this.written);
       // The answer to an earlier write may have been lost, or the data may have gone back in time.

@@ -1,9 +1,16 @@
 // The only way to stop, start, remove or overwrite a member. A change takes minutes, so nothing that was seen at its
 // beginning is trusted here: the gate asks again just before each step.
-import { refuseRemoval, refuseServingMember, refuseStop, refuseUnsettled } from '../../cluster/may-stop.ts';
-import { RefusedError } from '../../errors.ts';
+import {
+  refuseOtherServer,
+  refuseRemoval,
+  refuseServingMember,
+  refuseStop,
+  refuseUnsettled,
+} from '../../cluster/may-stop.ts';
+import { OvertakenError, RefusedError } from '../../errors.ts';
 import type { ChangeOptions, ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
 import { markSilent, SIGN_OF_LIFE_MS } from '../../live/confirm-voters.ts';
+import type { EndpointState } from '../../live/endpoint-state.ts';
 import { isTransient, unlessFailed } from '../../live/failures.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
 import { withConnection } from '../../live/with-connection.ts';
@@ -13,6 +20,7 @@ import type { MembershipChange } from '../../model/raft.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import type { Service } from '../../sites/services/service.ts';
+import { startWatch } from '../../system/heartbeat.ts';
 import { settleAll } from '../../system/parallel.ts';
 import { type Clock, REAL_CLOCK, retry, type WaitOptions } from '../../system/wait.ts';
 
@@ -38,7 +46,11 @@ export type Permit =
   /** The operator was told that it serves no cluster, so it must still serve none. */
   | { readonly kind: 'idle'; readonly server: HostServer; readonly access: ClusterAccess }
   /** The operator has confirmed that the cluster which it serves goes down. */
-  | { readonly kind: 'confirmed-outage' }
+  | {
+      readonly kind: 'confirmed-outage';
+      /** What the server has said about itself before that. It must not have become another one. */
+      readonly seen?: { readonly server: HostServer; readonly access: ClusterAccess; readonly state: EndpointState };
+    }
   /** A drill takes the majority away on purpose. */
   | { readonly kind: 'drill-fault' };
 
@@ -77,10 +89,13 @@ export interface GateKeeper {
   listHooks(): readonly RunningHook[];
   /** Records a step before it is taken. */
   announce(step: string, hook?: HookToRun & { readonly name: string }): Promise<void>;
+  /** The data of a member has been replaced, so the key may be gone with it. */
+  noteNewData?(): void;
 }
 
-/** Whether an error means that another command holds the lock. */
+/** Whether an error means that another command holds the lock, or has taken it over. */
 export function isLockRefusal(error: unknown): boolean {
+  if (error instanceof OvertakenError) return true;
   return error instanceof RefusedError && ['hosts-locked', 'upgrade-running', 'change-running'].includes(error.rule);
 }
 
@@ -113,11 +128,11 @@ export class Gate {
   ): Promise<{ [At in keyof Stops]: Pass }> {
     await this.keeper.confirmLock(stops.some(({ permit }) => permit.kind === 'spare'));
     const look = (own: readonly Stop[]) =>
-      settleAll([this.awaitMajority(stops), ...own.map((stop) => this.checkIdle(stop))]);
+      settleAll([this.awaitMajority(stops), ...own.map((stop) => this.checkServer(stop))]);
     await look(stops);
-    const lookedAt = this.clock.nowMs();
+    const isStale = this.noteLook();
     await lastLook?.();
-    const passes = stops.map((stop) => this.passFor(stop, async () => this.isStale(lookedAt) && look([stop])));
+    const passes = stops.map((stop) => this.passFor(stop, async () => isStale() && look([stop])));
     return passes as { [At in keyof Stops]: Pass };
   }
 
@@ -130,6 +145,7 @@ export class Gate {
   async start(name: string, service: Pick<Service, 'start'>, { hook, checkJoins }: StartChecks = {}): Promise<void> {
     const [found] = await Promise.all([checkJoins?.(name), this.begin(`start ${name}`, hook && { ...hook, name })]);
     if (found?.obstacles?.[0] !== undefined) throw found.obstacles[0];
+    await this.keeper.confirmLock(false);
     await service.start();
   }
 
@@ -139,7 +155,7 @@ export class Gate {
    */
   async overwrite<T>(name: string, work: () => Promise<T>): Promise<T> {
     await this.begin(`replace the data of ${name}`);
-    return work();
+    return work().finally(() => this.keeper.noteNewData?.());
   }
 
   /** Makes one attempt. @throws {RefusedError} `margin-lost`. */
@@ -150,9 +166,9 @@ export class Gate {
     else {
       const list = () => cluster.memberList({ timeoutMs: Math.min(LIST_MS, options.timeoutMs) });
       const first = await list();
-      const lookedAt = this.clock.nowMs();
+      const isStale = this.noteLook();
       await this.keeper.announce(`remove ${nameOf(first, change.id)}`);
-      const listed = this.isStale(lookedAt) ? await list() : first;
+      const listed = isStale() ? await list() : first;
       const member = memberOf(listed, change.id);
       if (listed.leader !== null && member?.role === 'voter') {
         // The majority that a working voter leaves behind may rest on one that has just failed. A voter that is called
@@ -163,6 +179,7 @@ export class Gate {
         if (refusal !== null) throw refusal;
       }
     }
+    await this.keeper.confirmLock(false);
     return cluster.changeMembership(change, options);
   }
 
@@ -171,8 +188,10 @@ export class Gate {
     await this.keeper.announce(step, hook);
   }
 
-  private isStale(lookedAt: number): boolean {
-    return this.clock.nowMs() - lookedAt > FRESH_MS;
+  /** Returns whether what has just been seen is too old by then. */
+  private noteLook(): () => boolean {
+    const sinceMs = startWatch(this.clock);
+    return () => sinceMs() > FRESH_MS;
   }
 
   private passFor({ name, service, permit }: Stop, lookAgain: () => Promise<unknown>): Pass {
@@ -181,13 +200,18 @@ export class Gate {
       stop: async ({ onKill, hook } = {}) => {
         await this.begin(`stop ${name}${reason}`, hook && { ...hook, name });
         await lookAgain();
+        await this.keeper.confirmLock(false);
         await service?.stop(onKill);
       },
       // The time of a kill is measured, so it is not held up by the record.
-      kill: async () => (await Promise.all([service?.kill(), this.keeper.announce(`kill ${name}${reason}`)]))[0],
+      kill: async () => {
+        await this.keeper.confirmLock(false);
+        return (await Promise.all([service?.kill(), this.keeper.announce(`kill ${name}${reason}`)]))[0];
+      },
       restart: async (hook) => {
         await this.begin(`restart ${name}`, { ...hook, name });
         await lookAgain();
+        await this.keeper.confirmLock(false);
         await service?.restart?.();
       },
     };
@@ -226,7 +250,12 @@ export class Gate {
     return retry(list, { timeoutMs: LEADER_MS, intervalMs: 100, retryOn: isTransient, clock: this.clock });
   }
 
-  private async checkIdle({ name, permit }: Stop): Promise<void> {
+  private async checkServer({ name, permit }: Stop): Promise<void> {
+    if (permit.kind === 'confirmed-outage' && permit.seen !== undefined) {
+      const { access, server, state } = permit.seen;
+      const refusal = refuseOtherServer(name, state, await access.ask(server, ASK_MS));
+      if (refusal !== null) throw refusal;
+    }
     if (permit.kind !== 'idle') return;
     const { access, server } = permit;
     if ((await access.ask(server, ASK_MS)).state !== 'serving') return;

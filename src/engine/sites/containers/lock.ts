@@ -1,6 +1,6 @@
 // On this machine, the lock of a container is a helper with a fixed name, which the engine gives out only once. All
 // scripts of the holder run in that helper, so none of them outlives the lock.
-import { RefusedError } from '../../errors.ts';
+import { OvertakenError, RefusedError } from '../../errors.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError } from '../host.ts';
 import {
@@ -30,7 +30,11 @@ async function acquire(host: ContainerHost, me: Holder): Promise<Held> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       const helper = await host.lockWith(name, JSON.stringify(me));
-      return { isLost: () => helper.hasEnded, release: () => host.removeHelper() };
+      const confirm = async (): Promise<void> => {
+        // The helper outlasts a suspended command, so somebody has removed it.
+        if (helper.hasEnded) throw new OvertakenError(host.name, null);
+      };
+      return { confirm, release: () => host.removeHelper() };
     } catch (error) {
       // The name may have been taken by a helper that is gone by now.
       if (!(error instanceof HostError) || attempt === MAX_ATTEMPTS) throw error;

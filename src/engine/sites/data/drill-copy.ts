@@ -1,4 +1,5 @@
 // Recognises and deletes the copy of a restore drill. No other data of a member is ever deleted.
+import { DRILL_ID } from '../../model/cut-record.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { scriptError } from './call.ts';
 import { listData, type Listing } from './listing.ts';
@@ -21,6 +22,20 @@ export async function holdsCopy(data: HostData, runId: string, earlier: readonly
   const changes = listing.journals.filter(({ name }) => !earlier.includes(name));
   const areOwn = changes.length > 0 && changes.every(({ name }) => name.includes(`-${runId}-`));
   return areOwn && (await runMarks(listing.data, runId, [])) === '';
+}
+
+/** What the journals on a host show of a drill whose record is lost: its id, and the journals from before it. */
+export function findLastDrill({ journals }: Listing): { runId: string; earlier: string[] } | null {
+  const inOrder = journals.toSorted((a, b) => a.at.localeCompare(b.at)).map(({ name }) => name);
+  const runId = inOrder.flatMap((name) => new RegExp(`-(${DRILL_ID})-`).exec(name)?.[1] ?? []).at(-1);
+  if (runId === undefined) return null;
+  return {
+    runId,
+    earlier: inOrder.slice(
+      0,
+      inOrder.findIndex((name) => name.includes(`-${runId}-`)),
+    ),
+  };
 }
 
 async function runMarks(data: HostData, runId: string, directories: readonly string[]): Promise<string> {

@@ -1,10 +1,18 @@
 // A Lease keeps a second operator away from a StatefulSet. No clocks are compared: a holder counts as gone only after
 // its lease was watched for the whole duration, and was not renewed.
-import { RefusedError } from '../../errors.ts';
+import { OvertakenError, RefusedError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
+import { startWatch } from '../../system/heartbeat.ts';
 import { waitUntil } from '../../system/wait.ts';
-import { hasEnded, type Holder, isCaller, lockRefusal, parseHolder, SHARED_LOCK } from '../lock-holder.ts';
-import { lockLost } from '../script.ts';
+import {
+  describeHolder,
+  hasEnded,
+  type Holder,
+  isCaller,
+  lockRefusal,
+  parseHolder,
+  SHARED_LOCK,
+} from '../lock-holder.ts';
 import type { HostLock, LockOptions } from '../transport.ts';
 import { hasStatus, unless } from './api.ts';
 import { SESSION_LABEL } from './helper-spec.ts';
@@ -98,38 +106,39 @@ async function removeNudges({ api, podNames }: Workload): Promise<void> {
 
 function hold(workload: Workload, taken: Lease, leaseMs: number): HostLock {
   const { api, ownName, session } = workload;
-  const held = { version: taken.metadata.resourceVersion, renewedAt: performance.now(), isLost: false };
+  const held = { version: taken.metadata.resourceVersion, sinceRenewalMs: startWatch(), isLost: false };
+  let successor: Holder | null = null;
   let renewing: Promise<void> | null = null;
   const renewOnce = async (): Promise<void> => {
-    const askedAt = performance.now();
+    const sinceAskingMs = startWatch();
     try {
       const changes = { metadata: { resourceVersion: held.version }, spec: { renewTime: now() } };
       held.version = (await api.patch('leases', ownName, changes)).metadata.resourceVersion;
-      held.renewedAt = askedAt;
+      held.sinceRenewalMs = sinceAskingMs;
     } catch (error) {
       if (!hasStatus(error, 404, 409)) throw error;
       // The answer to an earlier renewal may have been lost.
       const { metadata } = (await api.get('leases', ownName)) ?? {};
       held.isLost ||= metadata?.labels?.[SESSION_LABEL] !== session;
       held.version = metadata?.resourceVersion;
-      if (!held.isLost) await renewOnce();
+      if (held.isLost) successor = parseHolder(metadata?.annotations?.[HOLDER] ?? '');
+      else await renewOnce();
     }
   };
   const renew = async (): Promise<void> => {
     if (!held.isLost) await (renewing ??= renewOnce().finally(() => (renewing = null)));
   };
-  const check = (): void => {
-    if (held.isLost) throw lockLost(workload.name);
+  const confirm = async (): Promise<void> => {
+    if (held.sinceRenewalMs() > leaseMs / 3) await renew();
+    // A Lease outlasts connections and reboots, so it is lost only to another command.
+    if (held.isLost) throw new OvertakenError(workload.name, successor && describeHolder(successor));
   };
   const timer = setInterval(() => void renew().catch(() => undefined), leaseMs / BEATS_PER_LEASE).unref();
   api.isPatient = true;
   workload.isLeased = true;
-  workload.confirmLease = async () => {
-    if (performance.now() - held.renewedAt > leaseMs / 3) await renew();
-    check();
-  };
+  workload.confirmLease = confirm;
   return {
-    check,
+    confirm,
     async release() {
       clearInterval(timer);
       api.isPatient = false;

@@ -1,7 +1,9 @@
 # Takes the lock of this host, and keeps it for as long as lines arrive on its input.
 # Takes an id for this attempt, an id for the call, the holder, and the lease and the grace time in seconds.
 # Prints `held <directory>`, `busy <holder>` or `stuck <pid>`, and before that `waiting` if it waits for an earlier script.
+# Before `held`, it prints `last <holder>` for each copy of the last generation.
 . ./lock-common.sh
+. ./state.sh
 id=$1 call=$2 holder=$3 lease=$4 grace=$5
 mine=$base/held.$id
 signal() { if [ "${group:-0}" -gt 1 ]; then kill -s "$1" -- "-$group"; else kill -s "$1" "$pid"; fi; } 2>/dev/null
@@ -46,5 +48,8 @@ for ended in "$base"/ended.*; do
   rm -rf "$ended"
 done
 
+for file in "$base.generation" "$state/generation"; do
+  if [ -f "$file" ] && read -r _ _ last < "$file"; then printf 'last %s\n' "$last"; fi
+done
 printf 'held %s\n' "$mine"
 while read -r _ && beat "$mine"; do :; done

@@ -110,7 +110,7 @@ export function sshHost(target: string): Host {
     forward: (address) => client.forward(address),
     reach: (address, timeoutMs, options) =>
       options?.toForward === true ? client.reachByForwarding(address, timeoutMs) : client.reach(address, timeoutMs),
-    guard: (script) => client.setGuard(script),
+    guard: (script, isLocked) => client.setGuard(script, isLocked),
     close: () => client.close(),
   };
 }
@@ -151,9 +151,9 @@ class SshClient {
     return this.connectSeconds * 1000 + LOGIN_MS;
   }
 
-  setGuard(script: string | null): void {
+  setGuard(script: string | null, isLocked = false): void {
     this.guard = script;
-    this.sessions.isLocked = script !== null;
+    this.sessions.isLocked = isLocked;
   }
 
   async run(script: string, args: readonly string[] = [], options: HostRunOptions = {}): Promise<HostResult> {

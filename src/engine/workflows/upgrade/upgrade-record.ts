@@ -27,8 +27,7 @@ export function withoutCommands({ hookPrepare: _hook, checkCommands: _checks, ..
 /** @param events The journal, which goes on growing. */
 export function describeUpgrade(plan: UpgradePlan, events: readonly UpgradeEvent[]): Intent {
   const { planId, kind, from, to, members, rollBack } = plan;
-  const shared = { plan: JSON.stringify(withoutCommands(plan)), commands: listCommandFlags(plan).join() };
-  const journal = (): string => JSON.stringify(events.map(({ detail: _detail, ...event }) => event));
+  const files = { plan: JSON.stringify(withoutCommands(plan)), commands: listCommandFlags(plan).join() };
   const change = from === to ? `restart ${kind} ${to}` : `upgrade ${kind} from ${from} to ${to}`;
   return {
     id: planId,
@@ -36,12 +35,13 @@ export function describeUpgrade(plan: UpgradePlan, events: readonly UpgradeEvent
     intent: rollBack === undefined ? change : `roll ${kind} back to ${to}`,
     members: members.map(({ id }) => id),
     voters: null,
-    update: () => ({ files: { ...shared, journal: journal() } }),
+    journal: () => events.map(({ detail: _detail, ...event }) => event),
+    update: () => ({ files }),
   };
 }
 
-export function recordedEvents({ files }: ChangeRecord): UpgradeEvent[] {
-  return z.array(UPGRADE_EVENT).safeParse(tryParseJson(files['journal'] ?? '')).data ?? [];
+export function recordedEvents({ lines }: ChangeRecord): UpgradeEvent[] {
+  return z.array(UPGRADE_EVENT).safeParse(lines).data ?? [];
 }
 
 /**

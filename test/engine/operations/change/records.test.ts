@@ -1,12 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import {
-  chooseRecord,
-  findRenamedHosts,
-  isOvertaken,
-  withRecordedRemoval,
-} from '../../../../src/engine/cluster/changes.ts';
+import { chooseRecord, isOvertaken, withRecordedRemoval } from '../../../../src/engine/cluster/changes.ts';
 import type { ChangeRecord } from '../../../../src/engine/model/change-record.ts';
 import { formatCommand } from '../../../../src/engine/model/command.ts';
 import { Change } from '../../../../src/engine/operations/change/change.ts';
@@ -51,10 +46,13 @@ describe('the record of a change on its hosts', () => {
       voters: 3,
       leaving: ['n3'],
     };
-    const record = change.record(await read(names), intent);
-    for (const step of steps) await change.announce(step);
-    await record.end(isOpen);
-    await change.release();
+    try {
+      const record = change.record(await read(names), intent);
+      for (const step of steps) await change.announce(step);
+      await record.end(isOpen);
+    } finally {
+      await change.release();
+    }
   }
 
   beforeEach(() => void ([root, warnings] = [temporaryDirectory('raft-inspector-records-'), []]));
@@ -96,6 +94,27 @@ describe('the record of a change on its hosts', () => {
     assert.deepEqual((await read(['a'])).doubts, { member: 'its record is damaged (a)' });
   });
 
+  it('is left alone if a later release has written it, and refused by its name', async () => {
+    await replace(['a', 'b'], '1', ['remove n3']);
+    fs.writeFileSync(fileOn('b'), '{"format":3}');
+    await assert.rejects(replace(['a', 'b'], '2', ['remove n2']), {
+      rule: 'journal-newer',
+      message: /member\.json has format 3/,
+      hint: /remove b:\/var\/lib\/raft-inspector\/changes\/etcd-\w+\/member\.json$/,
+    });
+    assert.equal(fs.readFileSync(fileOn('b'), 'utf8'), '{"format":3}');
+    assert.deepEqual((await read(['a'])).found.member?.steps, ['remove n3']);
+  });
+
+  it('is in doubt while two changes know nothing of each other, until a third has replaced both', async () => {
+    await replace(['a'], '1', ['remove n3']);
+    await replace(['b'], '2', ['remove n2'], false);
+    assert.match((await read(['a', 'b'])).doubts.member ?? '', /two that know nothing of each other/);
+    await replace(['a', 'b'], '3', ['remove n1']);
+    const { found, doubts } = await read(['a', 'b']);
+    assert.deepEqual([found.member?.replaces.toSorted(), found.member?.generation, doubts], [['1', '2'], 2, {}]);
+  });
+
   it('stops nothing if it cannot be written, and says so once if no host can take it', async () => {
     fs.writeFileSync(path.join(root, 'a'), '');
     await replace(['a', 'b'], '1', ['remove n3']);
@@ -114,7 +133,7 @@ describe('the judgment of a record', () => {
       serial: 1,
       replaces: [],
       isOpen: true,
-      updatedAt: '1',
+      generation: 1,
       members: IDS,
       voters: 3,
       leaving: [],
@@ -122,15 +141,18 @@ describe('the judgment of a record', () => {
     }) as ChangeRecord;
   const whole = (...ids: string[]) => listOf(ids.map((id) => member(id)));
 
-  it('prefers a change to the one that it has replaced, whatever the clocks say', () => {
-    const later = record({ id: '2', replaces: ['1'], updatedAt: '0' });
+  it('prefers a change to the one that it has replaced, and then the later generation', () => {
+    const later = record({ id: '2', replaces: ['1'], generation: 0 });
     assert.deepEqual(chooseRecord([record({ serial: 9 }), later]), { record: later, rival: null });
+    const continued = record({ generation: 2 });
+    assert.deepEqual(chooseRecord([record({ serial: 9 }), continued]), { record: continued, rival: null });
   });
 
-  it('names an unfinished change of which the newest one knows nothing', () => {
-    const [first, second] = [record({}), record({ id: '2', updatedAt: '2' })];
+  it('names a change of which the newest one knows nothing, in its newest state', () => {
+    const [first, second] = [record({}), record({ id: '2', generation: 2 })];
     assert.deepEqual(chooseRecord([first, second]), { record: second, rival: first });
-    assert.equal(chooseRecord([record({ isOpen: false }), second]).rival, null);
+    const finished = record({ isOpen: false, serial: 2 });
+    assert.equal(chooseRecord([first, finished, second]).rival, finished);
   });
 
   it('closes a change only if the cluster shows its goal, or is another one', () => {
@@ -141,14 +163,6 @@ describe('the judgment of a record', () => {
       assert.equal(isOvertaken(record({}), list), false);
     assert.equal(isOvertaken(record({ kind: 'recovery' }), whole('m1')), false);
     assert.equal(isOvertaken(record({ kind: 'upgrade', voters: null }), whole(...IDS)), false);
-  });
-
-  it('follows a host to its new name, unless the old one may have come with the copy of a disk', () => {
-    const rename = (...pairs: [string | undefined, string][]) =>
-      Object.fromEntries(findRenamedHosts(pairs.map(([before, now]) => ({ before, now }))));
-    assert.deepEqual(rename(['a', '10.0.0.1'], ['b', 'b'], [undefined, 'c']), { a: '10.0.0.1' });
-    assert.deepEqual(rename(['a', 'b'], [undefined, 'a']), {});
-    assert.deepEqual(rename(['a', 'b'], ['a', 'c']), {});
   });
 
   it('takes a name for removed only if a change of this cluster was to remove it', () => {

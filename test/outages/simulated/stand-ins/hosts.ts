@@ -1,10 +1,11 @@
 // Stand-ins for the way to the hosts, for their locks, and for the places of the records.
+import { OvertakenError } from '../../../../src/engine/errors.ts';
 import { NO_BLOCK } from '../../../../src/engine/model/block.ts';
 import type * as blocks from '../../../../src/engine/sites/block/host-block.ts';
 import { MACHINE_ABILITIES } from '../../../../src/engine/sites/abilities.ts';
 import type * as addresses from '../../../../src/engine/sites/addresses.ts';
 import { type Host, HostError, type Orchestrator, type Reach } from '../../../../src/engine/sites/host.ts';
-import { type Holder, lockEach, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
+import { type Holder, lockEach, lockLost, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
 import type * as asking from '../../../../src/engine/sites/examine/ask-program.ts';
 import type * as named from '../../../../src/engine/sites/named-hosts.ts';
 import type * as places from '../../../../src/engine/sites/record-places.ts';
@@ -12,21 +13,33 @@ import type { HostLock, RecordPlace } from '../../../../src/engine/sites/transpo
 import { hostOf } from '../../../../src/engine/system/route.ts';
 import { reportWorkload } from '../pods.ts';
 import { stage } from '../current.ts';
-import type { Machine, Site } from '../world.ts';
+import { LEASE_MS, type Machine, type Site, withoutAlias } from '../world.ts';
 
 const LOGIN_MS = 1000;
 
 type Named = { readonly name: string };
 
 export function machineOf({ name }: Named): Machine {
-  return stage().world.machines.find((machine) => machine.name === name)!;
+  return stage().world.machines.find((machine) => machine.name === withoutAlias(name))!;
 }
 
 /** @throws {HostError} If the host does not answer now. */
 export function enter(host: Named): Machine {
   const machine = machineOf(host);
-  if (machine.isOn && machine.pod === 'reported') return machine;
+  if (machine.isOn && machine.pod === 'reported') return (checkGuard(host, machine), machine);
   throw new HostError(host.name, 'unreachable', `${host.name} does not answer`, 'Check it');
+}
+
+/** As `lock-enter.sh` does on a host. The Lease of a StatefulSet is lost only to another command. */
+function checkGuard({ name }: Named, own: Site): void {
+  const { world, scheduler } = stage();
+  const site = world.inPods ? world.statefulSet : own;
+  const { holder, lock } = site.guards.get(scheduler.running!) ?? {};
+  if (holder === undefined || (lock !== null && site.lock === lock)) return;
+  if (world.inPods) throw new OvertakenError(name, null);
+  const { last } = site;
+  const successor = last !== null && last.call !== holder.call && last.generation >= holder.generation ? last : null;
+  if (lock !== null || successor !== null) throw lockLost(name, successor);
 }
 
 export function lookAt<T>(host: Named, read: (machine: Machine) => T, tookMs?: number): Promise<T> {
@@ -34,7 +47,7 @@ export function lookAt<T>(host: Named, read: (machine: Machine) => T, tookMs?: n
 }
 
 export function stepOn<T>(host: Named, what: string, change: (machine: Machine) => T): Promise<T> {
-  return stage().step(`${what} ${host.name}`, () => change(enter(host)));
+  return stage().step(`${what} ${host.name}`, () => change(enter(host)), true);
 }
 
 function reach(from: Machine, address: string): Reach {
@@ -68,6 +81,7 @@ function openHost(name: string): Host {
     run: () => lookAt(host, () => ({ code: 0, stdout: '', stderr: '' })),
     forward: async (address) => address,
     reach: (address) => lookAt(host, (machine) => reach(machine, address)),
+    guard: () => void machineOf(host).guards.delete(stage().scheduler.running!),
     close: async () => {},
   };
 }
@@ -81,7 +95,8 @@ export const openNamedHosts: typeof named.openNamedHosts = async (names) => {
 };
 
 function holderOf({ lock }: Site): Holder | null {
-  return lock?.process.isAlive === true ? lock.holder : null;
+  const hasExpired = stage().scheduler.nowMs - (lock?.process.sleep?.sinceMs ?? Infinity) > LEASE_MS;
+  return lock?.process.isAlive === true && !hasExpired ? lock.holder : null;
 }
 
 /** A lock ends at once with its process, or with the power of its host. A StatefulSet has one for all pods. */
@@ -93,8 +108,17 @@ export function lockHosts(hosts: readonly Host[], me: Holder): Promise<HostLock>
     const other = holderOf(site);
     if (other !== null) throw lockRefusal(host.name, other, 15);
     site.lock = lock;
-    const release = () => stage().look(() => void (site.lock === lock && (site.lock = null)));
-    return { isLost: () => site.lock !== lock, release };
+    site.guards.set(lock.process, { holder: me, lock });
+    const release = (isFenced = false) => {
+      if (isFenced) site.guards.set(lock.process, { holder: me, lock: null });
+      else site.guards.delete(lock.process);
+      return stage().look(() => void (site.lock === lock && (site.lock = null)));
+    };
+    const confirm = async (): Promise<void> => {
+      if (site.lock !== lock) throw world.inPods ? new OvertakenError(host.name, null) : lockLost(host.name, null);
+    };
+    const stamp = () => stage().note(() => void (enter(host).last = { ...me }));
+    return { confirm, release, ...(!world.inPods && { last: site.last === null ? [] : [site.last], stamp }) };
   };
   return lockEach(world.inPods ? hosts.slice(0, 1) : hosts, me, (host) => stage().note(() => acquire(host), LOGIN_MS));
 }
@@ -110,12 +134,22 @@ function placeAt(name: string, find: () => Site): RecordPlace {
 
 export const sharedPlaceOf: typeof places.sharedPlaceOf = async () => {
   const { inPods, statefulSet } = stage().world;
-  return inPods ? { ...placeAt('the StatefulSet', () => statefulSet), isShared: true } : undefined;
+  return inPods
+    ? {
+        ...placeAt('the StatefulSet', () => (checkGuard({ name: 'the StatefulSet' }, statefulSet), statefulSet)),
+        isShared: true,
+      }
+    : undefined;
 };
 
 export const placesBeside: typeof places.placesBeside = async (servers) => {
   const shared = await sharedPlaceOf([]);
-  return shared === undefined ? servers.map(({ host }) => placeAt(host.name, () => enter(host))) : [shared];
+  // All machines are clones of one image.
+  const placeOn = (host: Named): RecordPlace => ({
+    ...placeAt(host.name, () => enter(host)),
+    knownAs: () => ({ name: host.name, machine: { system: 'image', links: [machineOf(host).address] } }),
+  });
+  return shared === undefined ? servers.map(({ host }) => placeOn(host)) : [shared];
 };
 
 export const readNetwork: typeof addresses.readNetwork = (host, names) =>

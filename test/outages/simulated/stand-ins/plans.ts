@@ -22,6 +22,7 @@ import {
   type Machine,
   raiseRevision,
   revisionOf,
+  withoutAlias,
   type World,
 } from '../world.ts';
 import { listData, swapDisk } from './disks.ts';
@@ -31,9 +32,15 @@ import { randomUUID } from './laptop.ts';
 /** Only listens in, so that the checks and the operator know what the shipped code has decided. */
 export const decideWith: typeof inquire.decideWith = async (decide, facts, answering) => {
   const result = await inquire.decideWith(decide, facts, answering);
-  if ((decide as unknown) === decideCourse) stage().command.decided = result as Decided;
+  if ((decide as unknown) === decideCourse) stage().command.decided = withoutAliases(result as Decided);
   return result;
 };
+
+/** The checks know each host by one name. */
+function withoutAliases({ decision, ...rest }: Decided): Decided {
+  const plain = <Row extends { host: string }>(row: Row): Row => ({ ...row, host: withoutAlias(row.host) });
+  return { ...rest, decision: { ...decision, hosts: decision.hosts.map(plain), atRisk: decision.atRisk.map(plain) } };
+}
 
 interface Parameters {
   readonly renewsLog: boolean;

@@ -6,6 +6,7 @@ import type { CheckLine } from '../../../model/check-line.ts';
 import { FINISHED_CHECK, OWN_CHECK_PREFIX } from '../../../model/drill-names.ts';
 import type { DrillRecord, DrillRestore, FollowUp, ReportHost } from '../../../model/drill-record.ts';
 import type { Finding } from '../../../model/finding.ts';
+import { isLockRefusal } from '../../../operations/change/gate.ts';
 import { HostError } from '../../../sites/host.ts';
 import { untilAborted } from '../../../system/wait.ts';
 import { beginDrillAttempt, type DrillAttempt } from '../../repository/attempts/drill.ts';
@@ -23,7 +24,7 @@ const RECORD_MS = 2000;
 const UNKNOWN = 'unknown';
 const INTACT_CHECK = 'the backup is intact';
 /** These say nothing about the backup, or about a recovery from it. */
-const NO_VERDICT = ['cut-unproven', 'target-in-use', 'hosts-locked'];
+const NO_VERDICT = ['cut-unproven', 'target-in-use'];
 
 export interface RestoreResult {
   readonly record: DrillRecord;
@@ -77,7 +78,10 @@ export class RestoreAttempt {
       await work(await this.recorder.phase('download', () => this.download()));
     } catch (error) {
       const isWay = error instanceof HostError || (error instanceof UnreachableError && this.backup === null);
-      const isOwn = error instanceof UsageError || (error instanceof RefusedError && NO_VERDICT.includes(error.rule));
+      const isOwn =
+        error instanceof UsageError ||
+        isLockRefusal(error) ||
+        (error instanceof RefusedError && NO_VERDICT.includes(error.rule));
       const isVerdict = error instanceof InspectorError && !isWay && !isOwn && !this.request.signal.aborted;
       const problem = this.request.signal.aborted ? 'it was interrupted' : (error as Error).message;
       this.recorder.check(FINISHED_CHECK, isVerdict ? false : null, problem);

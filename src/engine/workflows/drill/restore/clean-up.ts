@@ -2,9 +2,10 @@
 import { refuseUsedSpares } from '../../../cluster/spares.ts';
 import { InspectorError, PartialError, UsageError } from '../../../errors.ts';
 import { resultOrError } from '../../../live/failures.ts';
-import { type CutRecord, parseCutRecord, type RecordedSpare } from '../../../model/cut-record.ts';
+import type { CutRecord, RecordedSpare } from '../../../model/cut-record.ts';
 import { showList, showTime } from '../../../model/measure-words.ts';
 import type { Gate } from '../../../operations/change/gate.ts';
+import { readLeftCuts } from '../../../operations/change/left-cuts.ts';
 import type { Cut } from '../../../sites/cut/cut.ts';
 import { finishInterruptedChange, journalsOf, setDataAside, undoDataChange } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
@@ -33,7 +34,7 @@ export interface Remains {
 }
 
 export interface CurrentDrill {
-  readonly runId: string;
+  readonly record: CutRecord;
   /** False if no cut could be proven, so that none has to stand. */
   readonly hasCut: boolean;
 }
@@ -58,18 +59,18 @@ export async function findRemains(
   { servers, access, cut }: CutTargets,
   current?: CurrentDrill,
 ): Promise<Remains | null> {
-  const states = (await cut.read(servers)).filter(({ hasRemains }) => hasRemains);
+  const states = await readLeftCuts(cut, servers);
   if (states.length === 0 && current === undefined) return null;
-  const record = states.map((state) => parseCutRecord(state.record)).find((each) => each !== null) ?? null;
+  const record = states.map((state) => state.record).find((each) => each !== null) ?? null;
   const unnamed = (record?.spares ?? [])
     .map(({ host }) => host)
     .filter((name) => !servers.some(({ host }) => host.name === name));
   const found = await settleAll(
     servers.map(async (server) => {
       const state = states.find(({ host }) => host === server.host.name);
-      const isRecorded = record !== null && parseCutRecord(state?.record ?? null)?.runId === record.runId;
+      const isRecorded = record !== null && state?.record?.runId === record.runId;
       const spare = isRecorded ? findSpare(record, server, unnamed) : undefined;
-      const isHeld = state?.stands === true || (current?.hasCut === false && record?.runId === current.runId);
+      const isHeld = state?.stands === true || (current?.hasCut === false && record?.runId === current.record.runId);
       const isCopy =
         isRecorded && spare !== undefined && isHeld && (await holdsCopy(server.data, record.runId, spare.journals));
       return { server, spare, isCopy, hasRemains: state !== undefined || current !== undefined };
@@ -107,6 +108,20 @@ export async function stopCopy(servers: readonly HostServer[], gate: Gate): Prom
   await settleAll(passes.map((pass) => pass.stop()));
 }
 
+/** Stops the servers that still have the copy of this drill. Somebody may have put real data on the others. */
+export async function stopOwnCopy(
+  servers: readonly HostServer[],
+  { runId, spares }: CutRecord,
+  gate: Gate,
+): Promise<void> {
+  const earlier = spares.flatMap(({ journals }) => journals);
+  const areOwn = await settleAll(servers.map(({ data }) => holdsCopy(data, runId, earlier)));
+  await stopCopy(
+    servers.filter((_, at) => areOwn[at]),
+    gate,
+  );
+}
+
 /**
  * Leaves the targets as the drill has found them. It can be interrupted anywhere, and repeated.
  * @param findServers Reads the settings again.
@@ -129,9 +144,8 @@ export async function removeRemains(
   await settleAll(
     restored.map(async ({ host, service }) => {
       const { spare } = own.find((each) => each.spare.host === host.name) ?? {};
-      // Unlike Kubernetes, the engine of a container does not start one that was stopped on request.
-      const isSupervised = service.release !== undefined && service.kind !== 'container';
-      if (spare !== undefined && isSupervised) await service.release?.();
+      // An orchestrator starts the server by itself.
+      if (spare !== undefined && host.orchestrator !== undefined) await service.release?.();
       else if (spare?.wasRunning === true) {
         // An empty server may have been failing before the drill too, and must not keep the cut in place.
         const failure = await resultOrError(gate.start(host.name, service));

@@ -1,5 +1,5 @@
 // A restore drill on the operator's spare hosts, pods or containers.
-import { CheckFailedError, InspectorError, RefusedError } from '../../../errors.ts';
+import { CheckFailedError, InspectorError, OvertakenError, RefusedError } from '../../../errors.ts';
 import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import { withConnection } from '../../../live/with-connection.ts';
 import type { CutRecord } from '../../../model/cut-record.ts';
@@ -20,7 +20,7 @@ import { untilAborted } from '../../../system/wait.ts';
 import { listRunEvents } from '../../recover/report/from-run.ts';
 import type { PreparedRun } from '../../recover/run/run.ts';
 import { RestoreAttempt, type RestoreResult } from './attempt.ts';
-import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy } from './clean-up.ts';
+import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy, stopOwnCopy } from './clean-up.ts';
 import { describeReached, type Download } from './download.ts';
 import { findTargets, type Located, planRestore, prepareRecovery, refuseOpenCut } from './plan.ts';
 import { CHECK_MS, type RestoreRequest, showAllowed, type Targets } from './request.ts';
@@ -55,7 +55,8 @@ export async function restoreOnTargets(
 }
 
 class TargetDrill {
-  private isCut = false;
+  /** Set as soon as the cut may be there. */
+  private record: CutRecord | null = null;
   /** The recovery, if it was prepared while the probe waited. */
   private prepared: PreparedRun | null = null;
 
@@ -99,7 +100,7 @@ class TargetDrill {
       await recorder.phase('check', () => this.check(attempt));
     });
     await this.dropPrepared();
-    if (this.isCut) await this.cleanUp(attempt);
+    if (this.record !== null) await this.cleanUp(attempt, this.record);
     return attempt.end(calls.lastFollowUps);
   }
 
@@ -117,7 +118,7 @@ class TargetDrill {
     };
     request.signal.throwIfAborted();
     await gate.confirmLock();
-    this.isCut = true;
+    this.record = record;
     this.calls.onRemains(true);
     await cut.impose(servers, request, JSON.stringify(record));
     const occupied = servers.filter(({ host }) =>
@@ -202,6 +203,8 @@ class TargetDrill {
     if (source.file.checks.length > 0)
       await withOperatorChecks(target, async (runCheck) => {
         for (const command of source.file.checks) {
+          // A check may write, and must not reach a cluster that has taken the place of the copy.
+          await this.change.gate.confirmLock();
           const result = await runCheck(command, { timeoutMs: CHECK_MS, signal });
           signal.throwIfAborted();
           attempt.addOwnCheck(command, result);
@@ -211,9 +214,14 @@ class TargetDrill {
     if (havePassed) attempt.passedAtMs = attempt.recorder.nowMs();
   }
 
-  private async cleanUp({ recorder, restore, runId }: RestoreAttempt): Promise<void> {
+  private async cleanUp({ recorder, restore }: RestoreAttempt, record: CutRecord): Promise<void> {
     const hasCut = restore.cut?.isProven === true;
-    const failure = await resultOrError(recorder.phase('clean up', () => this.removeCopy({ runId, hasCut })));
+    const failure = await resultOrError(recorder.phase('clean up', () => this.removeCopy({ record, hasCut })));
+    if (failure instanceof OvertakenError) {
+      // Its checks may have run against the other command's cluster, so the drill has no verdict.
+      this.calls.onRemains(false);
+      throw failure;
+    }
     const names = showList(restore.place.names);
     const detail =
       failure instanceof InspectorError
@@ -231,7 +239,7 @@ class TargetDrill {
     const targets = await this.findServers();
     const remains = await findRemains(targets, own).catch(async (error: unknown) => {
       // A copy that has lost its cut must not go on running.
-      if (own !== undefined && error instanceof RefusedError) await stopCopy(targets.servers, gate);
+      if (own !== undefined && error instanceof RefusedError) await stopOwnCopy(targets.servers, own.record, gate);
       throw error;
     });
     const findServers = async () => (await this.findServers()).servers;

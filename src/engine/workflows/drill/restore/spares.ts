@@ -7,6 +7,7 @@ import type { RecordedSpare } from '../../../model/cut-record.ts';
 import { answersWithoutCase } from '../../../operations/install/read-disk.ts';
 import { hostProbes, type SeenHost } from '../../../operations/observe/probes.ts';
 import { listData } from '../../../sites/data/listing.ts';
+import { readMachineMark } from '../../../sites/machine-mark.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
@@ -39,11 +40,15 @@ export function describeSpare(spare: Spare): string {
 
 /** @throws {RefusedError} `target-in-use`, if it has got files since it was examined, as during a long download. */
 export async function recordSpare({ host: { name, isRunning, server }, disk }: Spare): Promise<RecordedSpare> {
-  const { files, journals, keyFiles } = await listData(server.data);
+  const [{ files, journals, keyFiles }, machine] = await Promise.all([
+    listData(server.data),
+    readMachineMark(server.host),
+  ]);
   if (disk === null && files.length > 0)
     throw new RefusedError('target-in-use', `${name} has got data since it was examined`, 'Run the command again');
   return {
     host: name,
+    machine,
     dataDir: server.data.dataDir,
     wasRunning: isRunning,
     hadFiles: files.length > 0,

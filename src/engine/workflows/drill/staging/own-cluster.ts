@@ -99,7 +99,8 @@ export async function withOwnCluster<T>(
  */
 export async function releaseOwnCluster(control: MemberControl, count?: number): Promise<string | null> {
   if (control.journal.keys() === null) return null;
-  const problem = await resultOrError(control.live((cluster) => removeDrillKeys(cluster, control.journal, count)));
+  const remove = () => control.live((cluster) => removeDrillKeys(cluster, control.journal, count));
+  const problem = await resultOrError(control.gate.confirmLock().then(remove));
   return problem instanceof InspectorError ? problem.message : problem;
 }
 

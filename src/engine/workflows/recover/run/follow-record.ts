@@ -2,7 +2,7 @@
 import type { StatedLoss } from '../../../cluster/verdicts.ts';
 import { printable } from '../../../model/control-characters.ts';
 import { showList, showMoment } from '../../../model/measure-words.ts';
-import type { Records } from '../../../operations/change/records.ts';
+import { type Records, refuseLaterFormat } from '../../../operations/change/records.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { type Course, hostsWith } from './course.ts';
 import type { RunJournal } from './journal.ts';
@@ -32,22 +32,24 @@ const NOTHING: Followed = { notices: [], earlierLoss: null };
 
 /** @param local The journal of the case that the command has chosen by itself. */
 export function followRecord(records: Records, local: RunJournal, options: RunOptions): Followed {
+  refuseLaterFormat(records, 'recovery');
   const run = readRecordedRun(records);
   if (run === null) return NOTHING;
   if ('doubt' in run) return local.isOpen ? NOTHING : unknownRun(run.doubt);
-  // To continue one of two runs that know nothing of each other would make the other one's cluster the old one.
-  const { recovery: rival } = records.doubts;
-  if (rival !== undefined) {
-    const notice =
-      'Two recoveries are unfinished. This continues yours. To choose between them, add --case <new directory>.';
-    return { ...unknownRun(rival), notices: local.isOpen ? [notice] : [] };
-  }
   const localId = runIdOf(local.recorded);
   const isOther = local.isUnfinished && localId !== run.runId;
   const isOvertaken = isOther && run.replaces.includes(localId ?? '');
   // This command's run could not be recorded.
-  const isLater = (local.lines[0]?.at ?? '') > (run.lines[0]?.at ?? '');
-  if (isOther && !isOvertaken && (isLater || !run.isUnfinished)) return NOTHING;
+  const isUnknown = isOther && !isOvertaken;
+  const isTied = isUnknown && run.isUnfinished && local.generation === run.generation;
+  // To continue one of two runs that know nothing of each other would make the other one's cluster the old one.
+  const rival = records.doubts.recovery ?? (isTied ? `${operatorsOf(run)} has begun another one` : null);
+  if (rival !== null) {
+    const notice =
+      'Two recoveries know nothing of each other. This continues yours. To choose between them, add --case <new directory>.';
+    return { ...unknownRun(rival), notices: local.isOpen ? [notice] : [] };
+  }
+  if (isUnknown && (local.generation > run.generation || !run.isUnfinished)) return NOTHING;
 
   const followed = followRun(run, records, local, options);
   if (!isOvertaken) return followed;

@@ -22,6 +22,8 @@ export type JournalEntry =
       readonly event: 'confirmed';
       readonly runId: string;
       readonly by: string;
+      /** See `Change.generationAfter`. Releases up to 0.5.0 have none. */
+      readonly generation?: number;
       readonly preview: RunReport;
       readonly targets: readonly string[];
       readonly hints: ServerHints;
@@ -142,6 +144,11 @@ export class RunJournal {
     const confirmed = lines.filter((line) => line.event === 'confirmed');
     const first = confirmed.find(({ runId }) => runId === confirmed.at(-1)?.runId);
     return first === undefined ? [] : lines.slice(lines.indexOf(first));
+  }
+
+  /** The generation of the last command that has worked on the last incident. */
+  get generation(): number {
+    return this.all('confirmed', this.recorded).at(-1)?.generation ?? 0;
   }
 
   /** Whether the last incident has neither reached full strength nor been undone. */

@@ -3,13 +3,13 @@
 import { observed } from '../../../cluster/fact.ts';
 import { mayHaveFiles } from '../../../cluster/view.ts';
 import { InspectorError } from '../../../errors.ts';
-import { resultOrError, unlessFailed } from '../../../live/failures.ts';
-import { parseCutRecord } from '../../../model/cut-record.ts';
+import { resultOrError } from '../../../live/failures.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { Gate } from '../../../operations/change/gate.ts';
-import type { CutState } from '../../../sites/cut/cut.ts';
+import { type LeftCut, readLeftCuts } from '../../../operations/change/left-cuts.ts';
 import { finishInterruptedChange, setDataAside } from '../../../sites/data.ts';
-import { holdsCopy } from '../../../sites/data/drill-copy.ts';
+import { findLastDrill, holdsCopy } from '../../../sites/data/drill-copy.ts';
+import { listData } from '../../../sites/data/listing.ts';
 import { loadCut } from '../../../sites/platforms.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import type { RunOptions } from './options.ts';
@@ -25,22 +25,21 @@ export interface LeftDrill {
 
 export const NO_DRILL: LeftDrill = { notices: [], afterwards: (host) => host, clear: null };
 
-/** It only reads. A recovery goes on if it cannot tell. */
+/** It only reads. A recovery goes on if it cannot tell whether there is a cut. */
 export async function findLeftDrill(hosts: readonly SurveyedHost[], options: RunOptions): Promise<LeftDrill> {
   if (hosts.length === 0 || options.within !== undefined || options.drill !== undefined) return NO_DRILL;
   const servers = hosts.map(({ server }) => server);
   const cut = await loadCut(servers);
-  const states = await resultOrError(cut.read(servers));
-  if (states instanceof InspectorError)
+  const marked = await resultOrError(readLeftCuts(cut, servers));
+  if (marked instanceof InspectorError)
     return {
       ...NO_DRILL,
-      notices: [`It is not known whether a restore drill has cut these hosts off: ${states.message}.`],
+      notices: [`It is not known whether a restore drill has cut these hosts off: ${marked.message}.`],
     };
-  const marked = states.filter(({ hasRemains }) => hasRemains);
   if (marked.length === 0) return NO_DRILL;
 
-  const areCopies = await settleAll(hosts.map((host) => isCopy(host, marked)));
-  const copies = hosts.filter((_, at) => areCopies[at]);
+  const drills = new Map(await settleAll(hosts.map(async (host) => [host, await findDrillOf(host, marked)] as const)));
+  const copies = hosts.filter((host) => drills.get(host) !== null);
   const names = copies.map(({ name }) => name);
   const hasOtherData =
     (options.snapshot ?? options.repo) !== undefined ||
@@ -56,41 +55,51 @@ export async function findLeftDrill(hosts: readonly SurveyedHost[], options: Run
       const permit = { kind: 'confirmed-outage' } as const;
       const passes = await gate.admit(copies.map(({ name, server }) => ({ name, service: server.service, permit })));
       await settleAll(passes.map((pass) => pass.stop()));
-      await settleAll((isKept ? [] : copies).map((host) => setCopyAside(host, marked, gate)));
+      await settleAll((isKept ? [] : copies).map((host) => setCopyAside(host, `${drills.get(host)}-left`, gate)));
       await cut.lift(servers);
     },
   };
 }
 
-function recordOn({ name }: SurveyedHost, states: readonly CutState[]) {
-  return parseCutRecord(states.find(({ host, stands }) => host === name && stands)?.record ?? null);
-}
-
-/** A copy whose cut has fallen may be in real use, and counts as any other data. */
-async function isCopy(host: SurveyedHost, states: readonly CutState[]): Promise<boolean> {
-  const record = recordOn(host, states);
-  const spare = record?.spares.find((each) => each.host === host.name);
-  if (record === null || spare === undefined) return false;
-  return (await unlessFailed(holdsCopy(host.server.data, record.runId, spare.journals))) === true;
+/**
+ * Returns the id of the drill whose copy a host has. A copy whose cut has fallen may be in real use, and counts as any
+ * other data. Behind a cut that stands, the data decides, and not the name of its host.
+ * @throws {InspectorError} If that data cannot be listed. A copy must not be taken for production.
+ */
+async function findDrillOf(
+  { name, server: { data } }: SurveyedHost,
+  states: readonly LeftCut[],
+): Promise<string | null> {
+  const state = states.find(({ host, stands }) => host === name && stands);
+  if (state === undefined) return null;
+  const { record } = state;
+  const drill =
+    record === null
+      ? findLastDrill(await listData(data))
+      : { runId: record.runId, earlier: record.spares.flatMap(({ journals }) => journals) };
+  return drill !== null && (await holdsCopy(data, drill.runId, drill.earlier)) ? drill.runId : null;
 }
 
 /** The change counts as the drill's, so an undo of the run does not bring the copy back. */
-async function setCopyAside(host: SurveyedHost, states: readonly CutState[], gate: Gate): Promise<void> {
-  const { data } = host.server;
-  await gate.overwrite(host.name, async () => {
+async function setCopyAside({ name, server: { data } }: SurveyedHost, changeId: string, gate: Gate): Promise<void> {
+  await gate.overwrite(name, async () => {
     await finishInterruptedChange(data);
-    await setDataAside(data, `${recordOn(host, states)?.runId}-left`);
+    await setDataAside(data, changeId);
   });
 }
 
 function describeLeftDrill(
-  marked: readonly CutState[],
+  marked: readonly LeftCut[],
   hosts: readonly SurveyedHost[],
   copies: readonly string[],
   isKept: boolean,
 ): string[] {
-  const all = marked.flatMap(({ record }) => parseCutRecord(record)?.spares ?? []).map(({ host }) => host);
-  const unnamed = [...new Set(all)].filter((name) => !hosts.some((host) => host.name === name));
+  const all = marked.flatMap(({ record }) => record?.spares ?? []).map(({ host }) => host);
+  // A record without marks may call the same hosts differently.
+  const unnamed =
+    new Set(all).size > marked.length
+      ? [...new Set(all)].filter((name) => !hosts.some((host) => host.name === name))
+      : [];
   const fate = isKept
     ? 'is stopped, and then counts as real data, with whatever its checks wrote'
     : 'is stopped and set aside, so it is shown as no data';

@@ -341,6 +341,7 @@ class Run {
       event: 'confirmed',
       runId: runId ?? options.drill?.runId ?? newRunId(),
       by: operatorName(),
+      generation: change.generationAfter(this.records),
       preview,
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,

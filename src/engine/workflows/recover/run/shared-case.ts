@@ -5,9 +5,9 @@ import path from 'node:path';
 import { z } from 'zod';
 import { DriftError, UsageError } from '../../../errors.ts';
 import { REWIND } from '../../../model/change-record.ts';
-import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import { isRecord } from '../../../model/is-record.ts';
 import type { Intent } from '../../../operations/change/change.ts';
-import type { Records } from '../../../operations/change/records.ts';
+import { type Records, renamedSince } from '../../../operations/change/records.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { pathExists } from '../../../system/permission.ts';
@@ -31,6 +31,7 @@ export interface RecordedRun {
   readonly isUnfinished: boolean;
   /** The runs that it has taken the place of. */
   readonly replaces: readonly string[];
+  readonly generation: number;
 }
 
 /** How this operator has named the hosts. */
@@ -48,13 +49,13 @@ export function describeRun(journal: RunJournal, members: readonly string[] = []
     intent: summary,
     members,
     voters: voters.wanted,
+    journal: () => journal.recorded.map(withoutCommands),
     update() {
       const { recorded, caseDir } = journal;
       const plans = planNames(recorded).map(
         (name) => [name, fs.readFileSync(path.join(caseDir, name), 'utf8')] as const,
       );
-      const files = { [RUN_JOURNAL]: toText(recorded.map(withoutCommands)), ...Object.fromEntries(plans) };
-      return { files, loss: incidentReport(journal, 'partial', null).loss };
+      return { files: Object.fromEntries(plans), loss: incidentReport(journal, 'partial', null).loss };
     },
   };
 }
@@ -65,13 +66,12 @@ function withoutCommands(line: JournalLine): JournalLine {
 }
 
 /** Returns the run, or else why it is not known whether there is one. Null if there is none. */
-export function readRecordedRun({ found, doubts, renamed }: Records): RecordedRun | { readonly doubt: string } | null {
-  if (found.recovery === undefined) return doubts.recovery === undefined ? null : { doubt: doubts.recovery };
-  const files = new Map(Object.entries(found.recovery.files));
-  const lines = (files.get(RUN_JOURNAL) ?? '')
-    .trimEnd()
-    .split('\n')
-    .map((text) => withPresentNames(tryParseJson(text), renamed));
+export function readRecordedRun(records: Records): RecordedRun | { readonly doubt: string } | null {
+  const [{ recovery: record }, { recovery: doubt }] = [records.found, records.doubts];
+  if (record === undefined) return doubt === undefined ? null : { doubt };
+  const files = new Map(Object.entries(record.files));
+  const renamed = renamedSince(record, records);
+  const lines = record.lines.map((line) => withPresentNames(line, renamed));
   const runId =
     lines.every(isSoundLine) && planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name))
       ? runIdOf(lines)
@@ -79,11 +79,11 @@ export function readRecordedRun({ found, doubts, renamed }: Records): RecordedRu
   if (runId === undefined || !lines.every(isSoundLine)) return { doubt: 'its record is damaged' };
   const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
   const isUnfinished = !has('undone') && (has('undoing') || !has('done'));
-  return { runId, lines, files, isUnfinished, replaces: found.recovery.replaces };
+  return { runId, lines, files, isUnfinished, replaces: record.replaces, generation: record.generation };
 }
 
 /** Operators may name the same machines differently. Sentences and paths keep the names with which they were written. */
-function withPresentNames(value: unknown, renamed: Records['renamed'], field = ''): unknown {
+function withPresentNames(value: unknown, renamed: ReadonlyMap<string, string>, field = ''): unknown {
   if (renamed.size === 0) return value;
   if (typeof value === 'string') return HOST_FIELDS.includes(field) ? (renamed.get(value) ?? value) : value;
   if (Array.isArray(value)) return value.map((item) => withPresentNames(item, renamed, field));
@@ -126,8 +126,19 @@ export function findOwnCase({ runId }: RecordedRun, caseDir: string | undefined)
 }
 
 /** Whether a case has every line of the record. It may have more, if its command was killed before it recorded them. */
-export function isUpToDate({ recorded }: RunJournal, { lines }: RecordedRun): boolean {
+function hasAllLines({ recorded }: RunJournal, { lines }: RecordedRun): boolean {
   return lines.every(({ at, event }, index) => recorded[index]?.at === at && recorded[index].event === event);
+}
+
+/** Whether it also calls the hosts as this command does. */
+export function isUpToDate(own: RunJournal, run: RecordedRun): boolean {
+  const namesIn = (lines: readonly JournalLine[]): string =>
+    JSON.stringify(
+      own
+        .all('confirmed', lines.slice(0, run.lines.length))
+        .map(({ preview }) => preview.hosts.map(({ host }) => host)),
+    );
+  return hasAllLines(own, run) && namesIn(own.recorded) === namesIn(run.lines);
 }
 
 /**
@@ -161,7 +172,7 @@ export function adoptRecordedRun(
 /** @throws {DriftError} If another operator has gone on with this run since its case was brought up to date. */
 export function refuseNewerRecord(records: Records, journal: RunJournal): void {
   const run = readRecordedRun(records);
-  if (run === null || 'doubt' in run || isUpToDate(journal, run)) return;
+  if (run === null || 'doubt' in run || hasAllLines(journal, run)) return;
   // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
   if (run.runId !== runIdOf(journal.recorded) && records.places[0]?.isShared !== true) return;
   throw new DriftError(

@@ -83,8 +83,12 @@ export class Steps {
    */
   async stop(hosts: readonly SurveyedHost[], permit?: Permit): Promise<void> {
     const { access } = this.options;
-    const asPreviewed = (host: SurveyedHost): Permit =>
-      provenCluster(host) === null ? { kind: 'idle', server: host.server, access } : { kind: 'confirmed-outage' };
+    const asPreviewed = (host: SurveyedHost): Permit => {
+      const { server, state } = host;
+      if (provenCluster(host) === null) return { kind: 'idle', server, access };
+      const isUntouched = state !== null && !this.stopped.has(host);
+      return { kind: 'confirmed-outage', ...(isUntouched && { seen: { server, access, state } }) };
+    };
     const passes = await this.gate.admit(
       hosts.map((host) => ({ name: host.name, service: host.server.service, permit: permit ?? asPreviewed(host) })),
     );

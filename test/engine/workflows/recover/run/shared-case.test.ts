@@ -17,7 +17,7 @@ const HOSTS = [{ name: 'etcd-0', target: 'k8s://a/etcd-0' } as Host];
 const NAMES = { statefulset: 'a/etcd' };
 const LOSS = { verdict: 'possible', lines: ['Writes after entry 7 may be lost.'] };
 
-function confirmed(runId: string): JournalEntry {
+function confirmed(runId: string, generation = 1): JournalEntry {
   const preview = {
     summary: 'The majority is lost.',
     source: 'etcd-0',
@@ -31,6 +31,7 @@ function confirmed(runId: string): JournalEntry {
     event: 'confirmed',
     runId,
     by: 'alice',
+    generation,
     preview,
     targets: ['root@other'],
     hints,
@@ -51,11 +52,13 @@ describe('the record of a run beside its servers', () => {
   let root: string;
   let files: Map<string, string>;
   let isShared: boolean;
+  let known = { name: 'etcd-0', machine: null };
 
   /** Stands in for a host, or for the ConfigMap. */
   const place = (): RecordPlace => ({
     name: 'the record',
     ...(isShared && { isShared }),
+    knownAs: () => known,
     read: async () => files,
     write: async (name, text) => void files.set(name, text),
   });
@@ -93,6 +96,7 @@ describe('the record of a run beside its servers', () => {
 
   beforeEach(() => void ([root, files, isShared] = [temporaryDirectory('raft-inspector-record-'), new Map(), false]));
   afterEach(() => {
+    known = { name: 'etcd-0', machine: null };
     process.chdir(before);
     fs.rmSync(root, { recursive: true });
   });
@@ -149,9 +153,38 @@ describe('the record of a run beside its servers', () => {
   it('continues a run that could not be recorded, in preference to an older one that was', async () => {
     await beginRebuild();
     workAs('bob');
-    await new Promise((resolve) => setTimeout(resolve, 5));
-    note('case-etcd-0', confirmed('2'));
+    note('case-etcd-0', confirmed('2', 2));
     assert.deepEqual(await follow(), { notices: [], earlierLoss: null });
+  });
+
+  it('does not prefer an unrecorded run because the clock of its laptop is ahead', async () => {
+    await beginRebuild();
+    for (const [operator, generation, notice] of [
+      ['bob', 0, /continues the run that alice began/],
+      ['carol', 1, /know nothing of each other/],
+    ] as const) {
+      workAs(operator);
+      fs.mkdirSync('case-etcd-0');
+      fs.writeFileSync(
+        'case-etcd-0/run.ndjson',
+        `${JSON.stringify({ ...confirmed('2', generation), at: '2999-01-01T00:00:00Z' })}\n`,
+      );
+      assert.match((await follow()).notices.join(), notice);
+    }
+  });
+
+  it('gives the own case the names by which the same hosts are called now', async () => {
+    const machine = { system: 'image', links: ['1'] };
+    known = { name: 'etcd-0', machine };
+    await beginRebuild();
+    known = { name: '10.0.0.1', machine };
+    const hosts = [{ name: '10.0.0.1', target: 'ops@10.0.0.1' }];
+    const { directory } = followRecord(await records(), new RunJournal('case-new'), { hosts, hints: {} });
+    const journal = new RunJournal(directory);
+    assert.deepEqual(
+      [directory, journal.rebuild.host, journal.binding.targets],
+      ['case-etcd-0', '10.0.0.1', ['ops@10.0.0.1']],
+    );
   });
 
   it('calls the earlier loss unknown if the record is damaged, or names a plan outside the case', async () => {

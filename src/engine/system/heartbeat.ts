@@ -1,0 +1,45 @@
+import { type Clock, REAL_CLOCK } from './wait.ts';
+
+/** Returns a function that gives the time since now. The steady clock alone stands still while a laptop sleeps. */
+export function startWatch(steady: Pick<Clock, 'nowMs'> = REAL_CLOCK): () => number {
+  const [steadyMs, wallMs] = [steady.nowMs(), Date.now()];
+  return () => Math.max(steady.nowMs() - steadyMs, Date.now() - wallMs);
+}
+
+/** Renews a lease at intervals, and notices if this process has been suspended for long enough to lose it. */
+export class Heartbeat {
+  readonly timer: NodeJS.Timeout;
+  private sinceBeatMs = startWatch();
+  private pauses = 0;
+  private provenPauses = 0;
+
+  constructor(
+    beat: () => void,
+    private readonly leaseMs: number,
+    everyMs: number,
+  ) {
+    this.timer = setInterval(() => {
+      this.countPause();
+      this.sinceBeatMs = startWatch();
+      beat();
+    }, everyMs);
+  }
+
+  /** Calls `prove` after a pause. The news of a lost lease may not have arrived yet. */
+  async afterPause(prove: () => Promise<void>): Promise<void> {
+    const pauses = this.countPause();
+    if (pauses === this.provenPauses) return;
+    await prove();
+    this.provenPauses = pauses;
+  }
+
+  stop(): void {
+    clearInterval(this.timer);
+  }
+
+  private countPause(): number {
+    if (this.sinceBeatMs() <= this.leaseMs / 2) return this.pauses;
+    this.sinceBeatMs = startWatch();
+    return (this.pauses += 1);
+  }
+}
