@@ -55,7 +55,7 @@ export async function findOtherChanges(records: Records, sight: Sight): Promise<
   const findings = [
     ...unfinished.map((record) => describeUnfinished(record, continuation(record, records, sight.connection))),
     ...(leftover === null || open.length > 0 ? [] : [leftover]),
-    ...CHANGE_KINDS.flatMap((kind) => describeDoubt(kind, records.doubts[kind])),
+    ...CHANGE_KINDS.flatMap((kind) => describeDoubt(kind, records)),
   ];
   const next = unfinished.flatMap((record) => continuation(record, records, sight.connection) ?? []);
   return { isRunning: false, findings, next };
@@ -76,12 +76,11 @@ async function findHolder({ places }: Records, cluster: LiveCluster | null) {
   return { holder, leftover: finding('change-unfinished', 'warn', message, { fix }) };
 }
 
-function describeDoubt(kind: ChangeKind, doubt: string | undefined): Finding[] {
-  if (doubt === undefined) return [];
-  const message = `it is not known whether ${NOUNS[kind]} is unfinished, because ${doubt}`;
-  return [
-    finding('change-record-damaged', 'warn', message, { fix: 'The next change of that kind replaces the record' }),
-  ];
+function describeDoubt(kind: ChangeKind, { doubts, later }: Records): Finding[] {
+  if (doubts[kind] === undefined) return [];
+  const message = `it is not known whether ${NOUNS[kind]} is unfinished, because ${doubts[kind]}`;
+  const fix = later[kind]?.hint ?? 'The next change of that kind replaces the record';
+  return [finding('change-record-damaged', 'warn', message, { fix })];
 }
 
 function describeUnfinished(record: ChangeRecord, onward: Command | null): Finding {

@@ -7,7 +7,7 @@ import type { Host } from '../../../sites/host.ts';
 import { placesBeside } from '../../../sites/record-places.ts';
 import { Change, type OpenRecord } from '../../../operations/change/change.ts';
 import type { Gate, Pass } from '../../../operations/change/gate.ts';
-import { readRecords } from '../../../operations/change/records.ts';
+import { readRecords, refuseLaterFormat } from '../../../operations/change/records.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import type { EndpointState } from '../../../live/endpoint-state.ts';
@@ -90,6 +90,8 @@ export class DrillHosts implements MemberControl {
   async claim(runId: string, scenario: string, list: MemberList): Promise<void> {
     await this.change.claim(() => this.options.access.open(this.servers));
     const records = await readRecords(await placesBeside(this.servers));
+    // Its recovery would be refused only after the majority has been taken away.
+    refuseLaterFormat(records, 'recovery');
     this.change.heed(records);
     this.record = this.change.record(records, describeDrill(runId, scenario, list));
   }

@@ -7,7 +7,7 @@ import { DriftError, UsageError } from '../../../errors.ts';
 import { REWIND } from '../../../model/change-record.ts';
 import { isRecord } from '../../../model/is-record.ts';
 import type { Intent } from '../../../operations/change/change.ts';
-import { type Records, renamedSince } from '../../../operations/change/records.ts';
+import { type Records, refuseLaterFormat, renamedSince } from '../../../operations/change/records.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { pathExists } from '../../../system/permission.ts';
@@ -171,6 +171,7 @@ export function adoptRecordedRun(
 
 /** @throws {DriftError} If another operator has gone on with this run since its case was brought up to date. */
 export function refuseNewerRecord(records: Records, journal: RunJournal): void {
+  refuseLaterFormat(records, 'recovery');
   const run = readRecordedRun(records);
   if (run === null || 'doubt' in run || hasAllLines(journal, run)) return;
   // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
