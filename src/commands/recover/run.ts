@@ -32,7 +32,7 @@ import { NoRoomForCopyError } from '../../engine/workflows/recover/run/given-up.
 import { OtherTargetError } from '../../engine/workflows/recover/run/rewind.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines, standingLines } from '../../cli/render/run.ts';
-import { EXIT, InspectorError, OtherPasswordError, UsageError } from '../../engine/errors.ts';
+import { EXIT, InspectorError, OvertakenError, OtherPasswordError, UsageError } from '../../engine/errors.ts';
 import { UnknownServiceError } from '../../engine/sites/services/command-service.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
@@ -420,7 +420,7 @@ function whySevere({ source, hosts, rewind, clearsDrill }: RunReport): string | 
 
 /** A host that fails after the run has begun leaves it partly done, and the same command continues it. */
 function interrupted(error: unknown, soFar: RunReport | null, again: ToolCommand<'recover run'>): unknown {
-  if (!(error instanceof InspectorError) || soFar === null) return error;
+  if (!(error instanceof InspectorError) || error instanceof OvertakenError || soFar === null) return error;
   const isPartial = error.exitCode === EXIT.unreachable || error.exitCode === EXIT.usage;
   const reported = isPartial ? new PartlyDoneError(error.message, error.hint, { cause: error }) : error;
   return withPartialResult(reported, { data: soFar, next: [...error.next, again] });

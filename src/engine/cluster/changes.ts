@@ -10,13 +10,15 @@ export function chooseRecord(copies: readonly ChangeRecord[]): {
   record: ChangeRecord | null;
   rival: ChangeRecord | null;
 } {
+  const outranks = (other: ChangeRecord, copy: ChangeRecord): boolean =>
+    other.id === copy.id
+      ? (other.generation - copy.generation || other.serial - copy.serial) > 0
+      : other.replaces.includes(copy.id) && other.generation >= copy.generation;
+  // The generations of changes that have never met may come from different hosts, and then say little.
   const [record = null, ...others] = copies
-    .filter((copy) => !copies.some((other) => other.id !== copy.id && other.replaces.includes(copy.id)))
-    .toSorted((a, b) => b.generation - a.generation || b.serial - a.serial || a.id.localeCompare(b.id));
-  const rivals = [...new Set(others.map(({ id }) => id))]
-    .filter((id) => id !== record?.id)
-    .flatMap((id) => others.find((other) => other.id === id) ?? []);
-  return { record, rival: rivals.find(({ isOpen }) => isOpen) ?? rivals[0] ?? null };
+    .filter((copy) => !copies.some((other) => outranks(other, copy)))
+    .toSorted((a, b) => Number(b.isOpen) - Number(a.isOpen) || b.generation - a.generation || b.id.localeCompare(a.id));
+  return { record, rival: others.find(({ id }) => id !== record?.id) ?? null };
 }
 
 /** Whether a record is about these members, and not about an earlier cluster in the same place. */

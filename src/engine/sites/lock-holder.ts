@@ -15,7 +15,7 @@ const openCalls = new Set<string>();
 
 /** Tells the commands that a holder calls, for example from a hook, whose lock they share. */
 const CALLER_VARIABLE = 'RAFT_INSPECTOR_LOCK';
-const [, CALLER, CALLER_GENERATION] = /^([\da-f]{16})\.(\d{1,15})$/.exec(process.env[CALLER_VARIABLE] ?? '') ?? [];
+const CALLER = /^[\da-f]{16}$/.exec(process.env[CALLER_VARIABLE] ?? '')?.[0];
 
 export function thisOrigin(): string {
   return `${process.getuid?.()}@${thisPlace()}`;
@@ -24,13 +24,12 @@ export function thisOrigin(): string {
 export function newHolder(name: string): Holder {
   const call = CALLER ?? randomBytes(8).toString('hex');
   openCalls.add(call);
-  const generation = Number(CALLER_GENERATION ?? 0);
-  return { name, since: new Date().toISOString(), origin: thisOrigin(), pid: process.pid, call, generation };
+  return { name, since: new Date().toISOString(), origin: thisOrigin(), pid: process.pid, call, generation: 0 };
 }
 
 /** Until the returned function is called, the programs that this process starts share the holder's lock. */
-export function shareWithChildren({ call, generation }: Holder): () => void {
-  process.env[CALLER_VARIABLE] = `${call}.${generation}`;
+export function shareWithChildren({ call }: Holder): () => void {
+  process.env[CALLER_VARIABLE] = call;
   return () => {
     if (CALLER === undefined) Reflect.deleteProperty(process.env, CALLER_VARIABLE);
   };
@@ -59,13 +58,24 @@ export function describeHolder({ name, since }: Pick<Holder, 'name' | 'since'>):
   return printable(`${name} since ${showMoment(since)}`);
 }
 
-export function lockRefusal(subject: string, other: Holder | null, leaseSeconds: number): RefusedError {
-  const who = other === null ? 'another operator' : describeHolder(other);
-  return new RefusedError(
-    'hosts-locked',
-    `${subject} is locked by ${who}`,
-    `Wait until that command has ended. If its machine loses the connection, the lock ends after ${leaseSeconds} s`,
-  );
+/** Another command holds the lock now. */
+export class LockedError extends RefusedError {
+  readonly holder: string;
+
+  constructor(
+    readonly subject: string,
+    other: Holder | null,
+    hint: string,
+  ) {
+    const holder = other === null ? 'another operator' : describeHolder(other);
+    super('hosts-locked', `${subject} is locked by ${holder}`, hint);
+    this.holder = holder;
+  }
+}
+
+export function lockRefusal(subject: string, other: Holder | null, leaseSeconds: number): LockedError {
+  const hint = `Wait until that command has ended. If its machine loses the connection, the lock ends after ${leaseSeconds} s`;
+  return new LockedError(subject, other, hint);
 }
 
 export function parseHolder(text: string): Holder | null {
@@ -82,6 +92,11 @@ export class LockLostError extends HostError {
 
 export function lockLost(host: string, successor: Holder | null): LockLostError | OvertakenError {
   return successor === null ? new LockLostError(host) : new OvertakenError(host, describeHolder(successor));
+}
+
+/** As `lock-enter.sh` decides it. A command that this holder has called shares its call, and is later only after another. */
+export function isSuccessor(other: Holder, me: Holder): boolean {
+  return other.generation > me.generation || (other.generation === me.generation && other.call !== me.call);
 }
 
 /** The lock of one host. The optional fields are for a lock that can be lost without anybody taking it. */
@@ -109,16 +124,17 @@ export async function lockEach<T extends { readonly name: string }>(
   const take = async (host: T): Promise<void> => {
     const lock = await acquire(host, me);
     held.push(lock);
-    const successor = lock.last?.find(({ call, generation }) => call !== me.call && generation >= me.generation);
+    const successor = lock.last?.find((other) => isSuccessor(other, me));
     if (isAgain && successor !== undefined) throw lockLost(host.name, successor);
   };
   const sorted = [...new Set(hosts)].sort((a, b) => (a.name < b.name ? -1 : 1));
   try {
     for (const batch of [sorted.slice(0, 1), sorted.slice(1)]) await settleAll(batch.map(take));
-    const generations = held.flatMap(({ last = [] }) => last.map(({ generation }) => generation));
+    const known = held.flatMap(({ last = [] }) => last).filter(({ generation }) => Number.isSafeInteger(generation));
+    const caller = known.find(({ call, pid }) => call === me.call && pid !== me.pid);
     if (held.some(({ last }) => last !== undefined))
-      me.generation ||= 1 + Math.max(0, ...generations.filter(Number.isSafeInteger));
-    await settleAll(held.map(async (lock) => lock.stamp?.()));
+      me.generation ||= caller?.generation ?? 1 + Math.max(0, ...known.map(({ generation }) => generation));
+    if (caller === undefined) await settleAll(held.map(async (lock) => lock.stamp?.()));
   } catch (error) {
     await release(isAgain);
     throw error;

@@ -1,7 +1,6 @@
 // The places in which the record of a change is kept for other operators.
 import crypto from 'node:crypto';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { CheckFailedError } from '../errors.ts';
 import type { MachineMark } from '../model/change-record.ts';
@@ -9,6 +8,7 @@ import { makeDirectories, readSmallFile, replaceDurably } from '../system/durabl
 import { REAL_FILES } from '../system/file-ops.ts';
 import { orElse } from '../system/or-else.ts';
 import { shellScript } from '../system/shell-script.ts';
+import { stateDirectory } from '../system/state-directory.ts';
 import { machineOf } from './containers/container-host.ts';
 import type { Host, HostResult } from './host.ts';
 import { parseHolder } from './lock-holder.ts';
@@ -82,11 +82,7 @@ function placeOnHost(host: Host, record: string): RecordPlace {
   };
 }
 
-/** Where this user's commands keep what does not belong in the working directory. */
-export function stateDirectory(): string {
-  const { XDG_STATE_HOME: state, HOME: home } = process.env;
-  return path.join(state || path.join(home || orElse(os.homedir, '/'), '.local', 'state'), 'raft-inspector');
-}
+export { stateDirectory };
 
 function placeOnThisMachine(record: string): RecordPlace {
   const directory = path.join(stateDirectory(), 'changes', record);

@@ -86,11 +86,12 @@ async function tryToHold(host: Host, me: Holder, options: LockOptions): Promise<
     guard(true);
     let isLost = false;
     const ended = keeper.catch(() => undefined).then(() => void (isLost = true));
-    const prove = async (): Promise<void> => {
+    const prove = async (): Promise<boolean> => {
       await host.run(':', [], { timeoutMs: CALL_MS }).catch((error: unknown) => {
         if (!(error instanceof HostError)) throw error;
         isLost = true;
       });
+      return !isLost;
     };
     return {
       last: [...printed.matchAll(/^last (.+)$/gm)].flatMap(([, text = '']) => parseHolder(text) ?? []),

@@ -25,12 +25,10 @@ export class Heartbeat {
     }, everyMs);
   }
 
-  /** Calls `prove` after a pause. The news of a lost lease may not have arrived yet. */
-  async afterPause(prove: () => Promise<void>): Promise<void> {
+  /** Calls `prove` after a pause, until it has succeeded once. The news of a lost lease may not have arrived yet. */
+  async afterPause(prove: () => Promise<boolean>): Promise<void> {
     const pauses = this.countPause();
-    if (pauses === this.provenPauses) return;
-    await prove();
-    this.provenPauses = pauses;
+    if (pauses > this.provenPauses && (await prove())) this.provenPauses = pauses;
   }
 
   stop(): void {

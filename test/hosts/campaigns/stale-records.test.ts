@@ -19,10 +19,10 @@ describe('hosts: a record that has stopped before the data of Vault was rebuilt'
     const findRecord = (): string => `${RECORDS}/${fs.readdirSync(bed().path(3, RECORDS))[0]}/recovery.json`;
     const readDecided = (): string | false => {
       const text = fs.readFileSync(bed().path(3, findRecord()), 'utf8');
-      return text.includes(String.raw`\"event\":\"rebuild\"`) && text;
+      return text.includes('"event":"rebuild"') && text;
     };
     const stale = (await waitFor('the decision', readDecided, 120_000, 5)) as string;
-    assert.ok(!stale.includes(String.raw`\"event\":\"rebuilt\"`));
+    assert.ok(!stale.includes('"event":"rebuilt"'));
     assert.equal((await running.ended).code, 0);
     for (const n of [1, 2]) await bed().root(n, `rm -r ${RECORDS}`);
     fs.writeFileSync(bed().path(3, findRecord()), stale);

@@ -2,7 +2,7 @@
 // owns its gate.
 import { setTimeout as delay } from 'node:timers/promises';
 import { restartsMembers } from '../../cluster/changes.ts';
-import { InspectorError, OvertakenError, RefusedError } from '../../errors.ts';
+import { InspectorError, OvertakenError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { isTransient, KeysUnavailableError, resultOrError, unlessFailed } from '../../live/failures.ts';
 import {
@@ -15,7 +15,14 @@ import {
 import type { ConnectionFlags } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { type Host, HostError } from '../../sites/host.ts';
-import { type Holder, LockLostError, newHolder, releaseHolder, shareWithChildren } from '../../sites/lock-holder.ts';
+import {
+  type Holder,
+  LockedError,
+  LockLostError,
+  newHolder,
+  releaseHolder,
+  shareWithChildren,
+} from '../../sites/lock-holder.ts';
 import { type HostLock, lockHosts } from '../../sites/lock.ts';
 import { sharedPlaceOf } from '../../sites/record-places.ts';
 import { withinTimeLimit } from '../../system/time-limit.ts';
@@ -79,13 +86,14 @@ export interface OpenRecord {
 export class Change implements GateKeeper {
   readonly gate = new Gate(this);
   private readonly me: Holder;
-  private unshare: (() => void) | undefined;
+  private readonly unshare: () => void;
   private hostLock: HostLock | null = null;
+  /** The hosts that it has locked at its beginning. */
   private locked: readonly Host[] = [];
   private isLockLost = false;
   private relocking: Promise<void> | null = null;
   /** Set once another command has had the lock. No step follows, and no record is written. */
-  private overtaken: InspectorError | null = null;
+  private overtaken: OvertakenError | null = null;
   private key: Claim | null = null;
   private ownCluster: Promise<LiveCluster> | null = null;
   /** The hook of this command, and those that earlier ones have left running. */
@@ -97,6 +105,7 @@ export class Change implements GateKeeper {
 
   private constructor(private readonly request: ChangeRequest) {
     this.me = newHolder(`${operatorName()}, ${request.command}`);
+    this.unshare = shareWithChildren(this.me);
   }
 
   /**
@@ -107,7 +116,6 @@ export class Change implements GateKeeper {
     const change = new Change(request);
     try {
       await (request.lock === 'optional' ? change.lockUsableHosts() : change.lock(request.hosts));
-      change.unshare = shareWithChildren(change.me);
       return change;
     } catch (error) {
       await change.release();
@@ -222,7 +230,7 @@ export class Change implements GateKeeper {
       }
       if (key === null) return;
       if (isServing) await this.useKey(key, 'hold', ELECTION_MS);
-      else await key.heartbeat?.afterPause(() => this.useKey(key, 'hold'));
+      else await key.heartbeat?.afterPause(() => this.useKey(key, 'hold').then(() => key.isFresh));
     });
   }
 
@@ -248,10 +256,10 @@ export class Change implements GateKeeper {
     await this.unlessOvertaken(() => Promise.all([...due.map(({ writer }) => writer.write()), holdKey()]));
   }
 
-  /** @throws {InspectorError} If another command has taken over. That explains whatever else has gone wrong. */
+  /** @throws {OvertakenError} If another command has taken over. That explains whatever else has gone wrong. */
   async release(): Promise<void> {
     const overtaken = this.overtaken ?? this.key?.overtaken ?? null;
-    this.unshare?.();
+    this.unshare();
     await this.key?.release();
     this.key = null;
     await Promise.all([this.hostLock?.release(overtaken !== null), this.disconnect()]);
@@ -308,7 +316,7 @@ export class Change implements GateKeeper {
   private async lock(hosts: readonly Host[]): Promise<void> {
     if (hosts.length === 0) return;
     this.hostLock = await lockHosts(hosts, this.me, { progress: this.request.progress });
-    this.locked = hosts;
+    if (this.locked.length === 0) this.locked = hosts;
   }
 
   /** Leaves out the hosts that fail. Only another holder is a reason to end. */
@@ -325,9 +333,8 @@ export class Change implements GateKeeper {
   /** A lock ends with its connection, as when a hook reboots the host. It is taken again only if nobody has had it since. */
   private async relock(): Promise<void> {
     await this.hostLock?.release(true);
-    await this.lockUsableHosts().catch((error: unknown) => {
-      if (error instanceof RefusedError && isLockRefusal(error)) this.overtaken ??= error;
-      throw error;
+    await this.lockUsableHosts(this.locked).catch((error: unknown) => {
+      throw error instanceof LockedError ? new OvertakenError(error.subject, error.holder) : error;
     });
     this.isLockLost = false;
     for (const { writer } of this.recording) writer.retryAll();

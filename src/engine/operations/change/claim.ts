@@ -196,6 +196,16 @@ export async function removeLeftKeys(cluster: LiveCluster, planId: string, run =
   for (const key of keys) await unlessFailed(storeOf(cluster).delete(key, { timeoutMs: CALL_MS }));
 }
 
+/**
+ * Deletes a claim that has come with the data of a rebuilt cluster. Its holder may only be suspended, and would find it
+ * unchanged. A failure is ignored.
+ */
+export async function removeRebuiltClaim(cluster: LiveCluster): Promise<void> {
+  const claim = (await readClaim(cluster))?.claim;
+  if (claim == null || isCaller(claim) || claim.kind === 'recovery' || mayStillRun(claim.hook)) return;
+  await unlessFailed(storeOf(cluster).delete(KEY, { timeoutMs: CALL_MS }));
+}
+
 /** The claim of this command. */
 export class Claim {
   /** The hook that this command has started last, or that an earlier holder has left running. */
@@ -219,6 +229,11 @@ export class Claim {
     private readonly me: Claimant,
     private readonly options: ClaimOptions,
   ) {}
+
+  /** Whether the last write is so recent that no other command can have taken the key since. */
+  get isFresh(): boolean {
+    return this.sinceWriteMs() <= LEASE_MS / 2;
+  }
 
   /**
    * Takes the key, or proves that this command still holds it.
@@ -302,7 +317,7 @@ export class Claim {
     }
     const found = result.found && parseClaim(result.found.value);
     // A command that has taken the key over deletes it at its end.
-    const couldBeTaken = this.written !== null && !this.hasNewData && this.sinceWriteMs() > LEASE_MS / 2;
+    const couldBeTaken = this.written !== null && !this.hasNewData && !this.isFresh;
     if (!couldBeTaken || found?.claim?.call === this.me.call) return found;
     throw (this.overtaken = new OvertakenError('the cluster', found && describeClaim(found)));
   }

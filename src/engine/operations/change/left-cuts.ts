@@ -1,8 +1,13 @@
 // Reads what restore drills have left on hosts, under the names that those have now.
 import { findRenamedHosts } from '../../cluster/same-host.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import { printable } from '../../model/control-characters.ts';
 import { type CutRecord, parseCutRecord } from '../../model/cut-record.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import { showList, showMoment } from '../../model/measure-words.ts';
 import type { Cut, CutServers, CutState } from '../../sites/cut/cut.ts';
 import { readMachineMark } from '../../sites/machine-mark.ts';
+import { loadCut } from '../../sites/platforms.ts';
 import { settleAll } from '../../system/parallel.ts';
 
 export interface LeftCut extends Pick<CutState, 'host' | 'stands'> {
@@ -28,4 +33,15 @@ export async function readLeftCuts(cut: Cut, servers: CutServers): Promise<LeftC
     const record = parseCutRecord(text);
     return { host, stands, record: record && withPresentNames(record) };
   });
+}
+
+/** Warns that servers are the targets of a restore drill. Its copy may look like a healthy production. */
+export async function warnOfDrillCopy(servers: CutServers): Promise<Finding[]> {
+  const cuts = servers.length === 0 ? null : await unlessFailed(readLeftCuts(await loadCut(servers), servers));
+  if (cuts === null || cuts.length === 0) return [];
+  const record = cuts.find((each) => each.record !== null)?.record;
+  const begun = record == null ? '' : printable(`, which ${record.operator} began on ${showMoment(record.startedAt)},`);
+  const message = `a restore drill${begun} has not been cleaned up on ${showList(cuts.map(({ host }) => host))}. What runs there may be only its copy`;
+  const fix = 'The same drill removes it. recover run does so too, before it brings production to these hosts';
+  return [finding('drill-copy', 'warn', message, { fix })];
 }

@@ -79,7 +79,7 @@ function judgeCopies(kind: ChangeKind, read: readonly Files[]) {
     if (record === null)
       return stored.length > 0 ? `its record is damaged (${showList(stored.map(({ place }) => place.name))})` : null;
     if (rival === null || !(rival.isOpen || record.isOpen)) return null;
-    const [first, second] = [record, rival].map(({ operators }) => printable(operators[0] ?? ''));
+    const [first, second] = [record, rival].map(({ operators }) => printable(showList(operators)));
     return `the hosts record two that know nothing of each other, by ${first} and by ${second}`;
   };
   const generation = Math.max(0, ...copies.map((copy) => copy.generation));

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import net from 'node:net';
 import path from 'node:path';
-import { OvertakenError, UsageError } from '../../errors.ts';
+import { UsageError } from '../../errors.ts';
 import { CONTAINER_ABILITIES } from '../abilities.ts';
 import { isLoopback, isWildcard } from '../../live/client-listener.ts';
 import { type ShellCommand, shellCommand } from '../../model/command.ts';
@@ -20,6 +20,7 @@ import {
   type ReachOptions,
 } from '../host.ts';
 import { DEFAULT_HELPER_IMAGE } from '../kubernetes/helper-spec.ts';
+import { LockLostError } from '../lock-holder.ts';
 import { ServerShell } from '../server-shell.ts';
 import { tether } from '../tether.ts';
 import type { Transport, TransportOptions } from '../transport.ts';
@@ -277,7 +278,7 @@ export class ContainerHost implements Host, Container, Controls {
     const known = (this.helper ??= start());
     const helper = await known;
     if (!helper.hasEnded) return helper;
-    if (this.isLocked) throw new OvertakenError(this.name, null);
+    if (this.isLocked) throw new LockLostError(this.name);
     if (this.helper === known) this.helper = null;
     return (this.helper ??= start());
   }

@@ -1,6 +1,11 @@
 // On this machine, the lock of a container is a helper with a fixed name, which the engine gives out only once. All
 // scripts of the holder run in that helper, so none of them outlives the lock.
-import { OvertakenError, RefusedError } from '../../errors.ts';
+import fs from 'node:fs';
+import path from 'node:path';
+import { makeDirectories, replaceDurably } from '../../system/durable.ts';
+import { REAL_FILES } from '../../system/file-ops.ts';
+import { orElse } from '../../system/or-else.ts';
+import { stateDirectory } from '../../system/state-directory.ts';
 import { sleep } from '../../system/wait.ts';
 import { HostError } from '../host.ts';
 import {
@@ -9,7 +14,8 @@ import {
   type Holder,
   isCaller,
   lockEach,
-  lockRefusal,
+  LockedError,
+  LockLostError,
   parseHolder,
   SHARED_LOCK,
 } from '../lock-holder.ts';
@@ -31,16 +37,26 @@ async function acquire(host: ContainerHost, me: Holder): Promise<Held> {
     try {
       const helper = await host.lockWith(name, JSON.stringify(me));
       const confirm = async (): Promise<void> => {
-        // The helper outlasts a suspended command, so somebody has removed it.
-        if (helper.hasEnded) throw new OvertakenError(host.name, null);
+        if (helper.hasEnded) throw new LockLostError(host.name);
       };
-      return { confirm, release: () => host.removeHelper() };
+      return { confirm, release: () => host.removeHelper(), ...keepGeneration(name, me) };
     } catch (error) {
       // The name may have been taken by a helper that is gone by now.
       if (!(error instanceof HostError) || attempt === MAX_ATTEMPTS) throw error;
       if ((await awaitFree(host, name)) === 'shared') return SHARED_LOCK;
     }
   }
+}
+
+/** A helper also ends with its engine. The generation is kept for this user, because a helper leaves nothing behind. */
+function keepGeneration(name: string, me: Holder): Pick<Held, 'last' | 'stamp'> {
+  const file = path.join(stateDirectory(), 'locks', name);
+  const last = parseHolder(orElse(() => fs.readFileSync(file, 'utf8'), ''));
+  const write = (): void => {
+    makeDirectories(REAL_FILES, path.dirname(file), 0o700);
+    replaceDurably(REAL_FILES, file, JSON.stringify(me), 0o600);
+  };
+  return { last: last === null ? [] : [last], stamp: async () => orElse(write, undefined) };
 }
 
 /** @throws {RefusedError} If a command that still runs has the lock. */
@@ -54,9 +70,9 @@ async function awaitFree(host: ContainerHost, name: string): Promise<'shared' | 
     // A crash of the machine leaves a helper behind that does not run.
     const isLeftOver = holder !== null && (hasEnded(holder) || other.State.Status === 'exited');
     if (isLeftOver) return void (await engine.call(['rm', '--force', other.Id]));
-    throw new RefusedError(
-      'hosts-locked',
-      lockRefusal(host.name, holder, 0).reason,
+    throw new LockedError(
+      host.name,
+      holder,
       `Wait until that command has ended. If it no longer runs, end its lock with "${engine.name} rm --force ${name}"`,
     );
   }

@@ -1,9 +1,9 @@
 # Takes the lock of this host, and keeps it for as long as lines arrive on its input.
 # Takes an id for this attempt, an id for the call, the holder, and the lease and the grace time in seconds.
 # Prints `held <directory>`, `busy <holder>` or `stuck <pid>`, and before that `waiting` if it waits for an earlier script.
-# Before `held`, it prints `last <holder>` for each copy of the last generation.
+# Before `held`, it prints `last <holder>` if the host has kept a generation.
 . ./lock-common.sh
-. ./state.sh
+. ./lock-last.sh
 id=$1 call=$2 holder=$3 lease=$4 grace=$5
 mine=$base/held.$id
 signal() { if [ "${group:-0}" -gt 1 ]; then kill -s "$1" -- "-$group"; else kill -s "$1" "$pid"; fi; } 2>/dev/null
@@ -48,8 +48,6 @@ for ended in "$base"/ended.*; do
   rm -rf "$ended"
 done
 
-for file in "$base.generation" "$state/generation"; do
-  if [ -f "$file" ] && read -r _ _ last < "$file"; then printf 'last %s\n' "$last"; fi
-done
+if read_last; then printf 'last %s\n' "$last"; fi
 printf 'held %s\n' "$mine"
 while read -r _ && beat "$mine"; do :; done

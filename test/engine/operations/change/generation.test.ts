@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { Change } from '../../../../src/engine/operations/change/change.ts';
 import { readRecords } from '../../../../src/engine/operations/change/records.ts';
+import { newHolder } from '../../../../src/engine/sites/lock-holder.ts';
 import { lockHosts } from '../../../../src/engine/sites/lock.ts';
 import { placesBeside } from '../../../../src/engine/sites/record-places.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
@@ -46,7 +47,7 @@ describe('the generation of a lock', () => {
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
   for (const lock of ['strict', 'required', 'optional'] as const)
-    it(`ends a change with a ${lock} lock that another command has had meanwhile`, async () => {
+    it(`ends a change whose ${lock} lock another command has had meanwhile`, async () => {
       const { hosts, change, record, start } = await begin(lock);
       await takeOver('b');
       await assert.rejects(start('second'), BY_BOB);
@@ -84,6 +85,21 @@ describe('the generation of a lock', () => {
     await change.release();
     await takeOver('a', 'b');
     assert.deepEqual([steps, (await hosts[0].run('echo free')).stdout], [['first', 'second'], 'free\n']);
+  });
+
+  it('is shared with a command that a hook calls, which may also lock other hosts', async () => {
+    for (const names of [['c'], ['c']]) await takeOver(...names);
+    const { change, start } = await begin('required', []);
+    const child = () => ({ ...newHolder('the hook'), call: process.env.RAFT_INSPECTOR_LOCK, pid: 1 });
+    for (const names of [['c'], ['a', 'c']]) await (await lockHosts(open(...names), child())).release();
+    await start('second');
+    await change.release();
+
+    const next = await begin('required');
+    await takeOver('a', 'b');
+    await (await lockHosts(open('a', 'b'), child())).release();
+    await assert.rejects(next.start('second'), { code: 'OVERTAKEN' });
+    await assert.rejects(next.change.release(), { code: 'OVERTAKEN' });
   });
 
   it('rises above that of every host, and of a damaged one counts nothing', async () => {

@@ -142,7 +142,7 @@ describe('the judgment of a record', () => {
   const whole = (...ids: string[]) => listOf(ids.map((id) => member(id)));
 
   it('prefers a change to the one that it has replaced, and then the later generation', () => {
-    const later = record({ id: '2', replaces: ['1'], generation: 0 });
+    const later = record({ id: '2', replaces: ['1'] });
     assert.deepEqual(chooseRecord([record({ serial: 9 }), later]), { record: later, rival: null });
     const continued = record({ generation: 2 });
     assert.deepEqual(chooseRecord([record({ serial: 9 }), continued]), { record: continued, rival: null });
@@ -153,6 +153,16 @@ describe('the judgment of a record', () => {
     assert.deepEqual(chooseRecord([first, second]), { record: second, rival: first });
     const finished = record({ isOpen: false, serial: 2 });
     assert.equal(chooseRecord([first, finished, second]).rival, finished);
+    const elsewhere = record({ id: '0', isOpen: false, generation: 30 });
+    assert.deepEqual(chooseRecord([elsewhere, first]), { record: first, rival: elsewhere });
+  });
+
+  it('takes the later of two changes that have replaced each other', () => {
+    const again = record({ replaces: ['2'], generation: 3 });
+    assert.deepEqual(chooseRecord([record({ id: '2', replaces: ['1'], generation: 2 }), again]), {
+      record: again,
+      rival: null,
+    });
   });
 
   it('closes a change only if the cluster shows its goal, or is another one', () => {

@@ -5,7 +5,7 @@ import type * as blocks from '../../../../src/engine/sites/block/host-block.ts';
 import { MACHINE_ABILITIES } from '../../../../src/engine/sites/abilities.ts';
 import type * as addresses from '../../../../src/engine/sites/addresses.ts';
 import { type Host, HostError, type Orchestrator, type Reach } from '../../../../src/engine/sites/host.ts';
-import { type Holder, lockEach, lockLost, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
+import { type Holder, isSuccessor, lockEach, lockLost, lockRefusal } from '../../../../src/engine/sites/lock-holder.ts';
 import type * as asking from '../../../../src/engine/sites/examine/ask-program.ts';
 import type * as named from '../../../../src/engine/sites/named-hosts.ts';
 import type * as places from '../../../../src/engine/sites/record-places.ts';
@@ -38,7 +38,7 @@ function checkGuard({ name }: Named, own: Site): void {
   if (holder === undefined || (lock !== null && site.lock === lock)) return;
   if (world.inPods) throw new OvertakenError(name, null);
   const { last } = site;
-  const successor = last !== null && last.call !== holder.call && last.generation >= holder.generation ? last : null;
+  const successor = last !== null && isSuccessor(last, holder) ? last : null;
   if (lock !== null || successor !== null) throw lockLost(name, successor);
 }
 

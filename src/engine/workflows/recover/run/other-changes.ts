@@ -2,10 +2,12 @@
 import { withRecordedRemoval } from '../../../cluster/changes.ts';
 import { provenCluster } from '../../../cluster/view.ts';
 import { findMember, groupClusters } from '../../../cluster/situation/members.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import { withConnection } from '../../../live/with-connection.ts';
 import { asSentence } from '../../../model/measure-words.ts';
 import type { Change } from '../../../operations/change/change.ts';
+import { removeRebuiltClaim } from '../../../operations/change/claim.ts';
 import { findOtherChanges } from '../../../operations/change/notices.ts';
 import type { Records } from '../../../operations/change/records.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
@@ -63,4 +65,9 @@ export async function claimCluster(
   const isUsed = (provenCluster(serving[0])?.contents?.revision ?? Infinity) > 1;
   const isHeld = kept.length > 0 && kept.length < course.hosts.length && isUsed;
   await change.claim(() => access.open(serving.map(({ server }) => server)), isHeld ? 'hold' : 'check');
+}
+
+/** Lets a suspended command that holds only the key notice that the cluster has been rebuilt. */
+export async function endEarlierClaim({ hosts }: Course, access: ClusterAccess): Promise<void> {
+  await unlessFailed(withConnection(access.open(hosts.map(({ host }) => host.server)), removeRebuiltClaim));
 }

@@ -38,7 +38,7 @@ import { incidentReport, keepReport, previewCourse } from './report.ts';
 import { recordInRepository } from './restored-backup.ts';
 import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { findUnrecordedRebuild, followRecord } from './follow-record.ts';
-import { claimCluster, describeOtherChanges } from './other-changes.ts';
+import { claimCluster, describeOtherChanges, endEarlierClaim } from './other-changes.ts';
 import { describeLeftRewind, judgeRepetition, refuseOtherTarget } from './rewind.ts';
 import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
@@ -103,6 +103,7 @@ class Run {
   private records = NO_RECORDS;
   private earlierLoss: StatedLoss | null = null;
   private leftDrill = NO_DRILL;
+  private leftRewind: string | null = null;
   private isBegun = false;
   private serversNow: RunReport['serversNow'];
   private readonly startedAt = new Date().toISOString();
@@ -154,8 +155,9 @@ class Run {
 
   async release(): Promise<void> {
     this.runCase.close();
-    await this.change?.release();
+    const { change } = this;
     this.change = null;
+    await change?.release();
   }
 
   private hasWork(course: Course): boolean {
@@ -254,7 +256,7 @@ class Run {
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
     const leftRewind = describeLeftRewind(this.runCase.journal, options);
     if (leftRewind !== null) {
-      this.notices.add(leftRewind);
+      this.notices.add((this.leftRewind = leftRewind));
       this.runCase.abandon();
     }
     refuseOtherTarget(this.runCase.journal, options);
@@ -365,7 +367,11 @@ class Run {
       if (source !== undefined) await rebuildCluster(steps, { survey, course, pick }, source);
       checking = beginSourceCheck(steps, survey);
       const health = await growCluster(steps, course);
-      const [pods, returned] = await Promise.all([awaitReadyPods(survey, true), describeReturnedVoters(course)]);
+      const [pods, returned] = await Promise.all([
+        awaitReadyPods(survey, true),
+        describeReturnedVoters(course),
+        options.within === undefined && journal.rebuild !== null && endEarlierClaim(course, options.access),
+      ]);
       const strength = judgeOutcome(health, preview.voters.wanted);
       const { notes, sourceCheck, hasRepaired } = await checking.finish(strength === 'done');
       const state = sourceCheck === undefined ? strength : 'partial';
@@ -378,7 +384,7 @@ class Run {
       const report = {
         ...incident,
         ...(sourceCheck && { sourceCheck }),
-        risks: [...returned, ...incident.risks, ...notes],
+        risks: [...new Set([this.leftRewind ?? [], returned, incident.risks, notes].flat())],
       };
       await keepReport(report, options.tool);
       await recordInRepository(this.backup, report, options);
