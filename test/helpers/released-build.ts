@@ -20,7 +20,10 @@ export const RELEASES = [...EARLY_RELEASES, RUN_RELEASE, CASE_RELEASE] as const;
 /** Version 0.4.0, the first release that has `etcd-salvage`. Every later version applies its plans. */
 export const SALVAGE_RELEASE = 'a07ea5fc';
 
-type Release = (typeof RELEASES)[number] | typeof SALVAGE_RELEASE;
+/** Version 0.5.0, whose unfinished changes every later version finishes. */
+export const LAST_RELEASE = 'e13928fb';
+
+type Release = (typeof RELEASES)[number] | typeof SALVAGE_RELEASE | typeof LAST_RELEASE;
 
 /** Builds a released version of this tool once, from its history: for members that still run it. */
 export function releasedBuild(commit: Release = 'f47823b'): { bin: string } | { missing: string } {

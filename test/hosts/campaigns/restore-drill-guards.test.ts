@@ -50,9 +50,9 @@ describe('the guards of drill run restore', function () {
   }
 
   /** Starts a drill whose check waits, and returns once the copy serves. */
-  async function startUntilChecking(): Promise<Running> {
+  async function startUntilChecking(wait = 'sleep 60'): Promise<Running> {
     fs.rmSync(bed.laptopPath('checking'), { force: true });
-    const running = bed.spawnCli(confirmed('--check', 'etcdctl put by-a-check 1 && touch checking && sleep 60'));
+    const running = bed.spawnCli(confirmed('--check', `etcdctl put by-a-check 1 && touch checking && ${wait}`));
     await waitFor('the check', async () => fs.existsSync(bed.laptopPath('checking')), 180_000);
     return running;
   }
@@ -149,24 +149,29 @@ describe('the guards of drill run restore', function () {
     await bed.wipe(4);
   });
 
-  it('gives way to a real recovery, which the next drill leaves alone', async () => {
-    await killWhileChecking();
+  it('gives way to a real recovery that names its hosts by their addresses, and does not touch that when it wakes', async () => {
+    const running = await startUntilChecking('until [ -e woken ]; do sleep 0.1; done');
+    void running.killGroup('SIGSTOP');
+    const addresses = ['--host', SPARES.map((n) => bed.address(n)).join()];
+    await waitFor('the end of its lock', async () => {
+      const { stdout } = await bed.cli(['doctor', ...addresses, '--json']);
+      return (
+        JSON.parse(stdout).findings.some(({ rule }) => rule === 'drill-copy') && !stdout.includes('change-running')
+      );
+    });
     const recover = [
-      'recover',
-      'run',
-      ...bed.hostFlags(SPARES),
-      '--repo',
-      'repo',
-      '--identity',
-      'key.txt',
+      ...'recover run --repo repo --identity key.txt --override original-serves'.split(' '),
+      ...addresses,
       ...ATTESTED,
-      '--override',
-      'original-serves',
     ];
     const { data, said } = await type<{ confirm: string; situation: string; risks: string[] }>(recover, 0);
     assert.equal(data.situation, 'restore', said);
     assert.match(data.risks.join('\n'), /unfinished restore drill/);
     await type([...recover, '--execute', '--confirm', data.confirm], 0);
+    fs.writeFileSync(bed.laptopPath('woken'), '');
+    const { code, stderr } = await running.killGroup('SIGCONT');
+    assert.equal(code, 6, stderr);
+    assert.match(stderr, /was taken over by \S+, recover run since/);
     await bed.waitHealthy(SPARES);
     for (const n of SPARES) assert.equal(await isCut(n), false);
     assert.equal((await type(confirmed(), 4)).error?.rule, 'target-in-use');

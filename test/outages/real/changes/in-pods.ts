@@ -34,9 +34,11 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
   const refusePower = (): Promise<void> => Promise.reject(new Error('These pods have no node of their own.'));
   const listAcknowledged = (): string[] => Array.from({ length: workload.keys }, (_, at) => `key-${at}`);
   const write = (via: number): Promise<boolean> => succeeds(workload.write(1, { pod: via - 1, withinMs: 0 }));
+  const flags = workload.flags({ unseal: false }).map(quote).join(' ');
   return {
     hosts: HOSTS,
-    flags: workload.flags({ unseal: false }).map(quote).join(' '),
+    flags,
+    otherFlags: flags,
     commandLimitMs: 2.5 * COMMAND_LIMIT_MS,
     note,
     name,

@@ -66,6 +66,7 @@ export function siteOnHosts(stage: Stage, story: ChangeStory): Site {
   return {
     hosts,
     flags: bed.hostFlags(hosts).join(' '),
+    otherFlags: `--host ${hosts.map((n) => bed.address(n)).join()}`,
     commandLimitMs: 1.5 * COMMAND_LIMIT_MS,
     note,
     name: (n) => bed.name(n),

@@ -2,7 +2,7 @@
 import { EXIT } from '../../../../src/engine/errors.ts';
 import { pause } from '../../../helpers/pause.ts';
 import { LENIENT } from '../../../hosts/drill-on-bed.ts';
-import { quote } from '../../../hosts/bed/processes.ts';
+import { quote, type Running } from '../../../hosts/bed/processes.ts';
 import type { Judgement } from '../judge.ts';
 import { findRefusal } from '../robot.ts';
 import { holdsWithin } from '../stage.ts';
@@ -15,6 +15,8 @@ import { Witness } from './witness.ts';
 const ROUNDS = 4;
 const BLINK_MS = 5000;
 const SETTLE_MS = 8000;
+const LEASE_MS = 17_000;
+const HANDOVERS: readonly ChangeStory['event'][] = ['handover', 'stale', 'renamed'];
 const SOURCE = 3;
 const MEMBERS_AFTER: Partial<Record<ChangeStory['change'], number[]>> = { move: [1, 2, 4], remove: [1, 2] };
 
@@ -75,10 +77,11 @@ export class Performance {
     if (this.event === null) throw new Error(`The command has ended with ${first.code} before the step ${story.step}.`);
     await this.event;
 
+    if (story.event === 'sleep' && (await this.isReached(SETTLE_MS))) return true;
     if (story.event === 'kill') return this.persist('alice', await team.type('alice', line));
-    if (story.event !== 'handover' && story.event !== 'stale') return this.persist('alice', first);
+    if (!HANDOVERS.includes(story.event)) return this.persist('alice', first);
     const isFinished = await this.persist('bob', await this.followDoctor('bob'));
-    if (story.event === 'handover' || !isFinished) return isFinished;
+    if (story.event !== 'stale' || !isFinished) return isFinished;
     await pause(2000);
     const repeated = await team.type('alice', line);
     if (isRecovery(story)) await team.type('alice', 'raft-inspector recover undo --execute');
@@ -174,13 +177,35 @@ export class Performance {
       case 'kill':
       case 'handover':
       case 'stale':
+      case 'renamed':
         return void (await team.running?.killGroup());
+      case 'nap':
+      case 'sleep':
+        return this.suspend(team.running!);
       case 'rival': {
         const { running } = team;
         const { data } = await team.type('carol', this.rivalLine);
         if (data?.changed === true && running?.hasEnded === false) witness.harms.push('two changes have run at once');
       }
     }
+  }
+
+  /** A command that a colleague has overtaken has to end at once, and to say so. */
+  private async suspend(running: Running): Promise<void> {
+    const { site, story, team, witness } = this;
+    void running.killGroup('SIGSTOP');
+    await pause(LEASE_MS);
+    const typed = team.history.length;
+    if (story.event === 'sleep') await this.persist('bob', await this.followDoctor('bob'));
+    const isOvertaken = team.history.slice(typed).some(({ data }) => data?.changed === true);
+    const look = async (): Promise<string> => JSON.stringify([await site.listProcesses(), await site.readRecords()]);
+    const before = isOvertaken && (await look());
+    team.trail.push('<wake>');
+    const { code, stdout } = await running.killGroup('SIGCONT');
+    if (!isOvertaken) return;
+    if ((await look()) !== before) witness.harms.push('the woken command has changed a server or a record');
+    else if (code !== EXIT.unreachable || !/taken over by \S+@/.test(stdout))
+      witness.harms.push(`the woken command exits with ${code}, and does not say who has taken over`);
   }
 
   /** Goes on until a command has succeeded and the goal holds. */
@@ -222,9 +247,9 @@ export class Performance {
   /** Carries out what `doctor` prints. If a server has failed, its repair comes before a planned change. */
   private async followDoctor(who: Person): Promise<Typed> {
     const { story, team } = this;
-    let last = await team.type(who, team.onCluster('doctor'));
+    let last = await team.type(who, team.onCluster('doctor', who));
     const isPlanned = (line: string): boolean => /^raft-inspector (member|upgrade) /.test(line);
-    const isHandedOver = story.event === 'handover' || story.event === 'stale';
+    const isHandedOver = HANDOVERS.includes(story.event) || story.event === 'sleep';
     const lines = isHandedOver ? last.next : last.next.toSorted((a, b) => Number(isPlanned(a)) - Number(isPlanned(b)));
     for (const line of lines) {
       last = await team.carryOut(who, line);

@@ -9,6 +9,8 @@ export interface Site {
   readonly hosts: readonly number[];
   /** The flags that name them. */
   readonly flags: string;
+  /** The same with their addresses, where those can name them. */
+  readonly otherFlags: string;
   readonly commandLimitMs: number;
   readonly note: Stage['note'];
   name(n: number): string;

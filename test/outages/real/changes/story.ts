@@ -25,6 +25,9 @@ export const INCIDENTS = {
   handover: 'the tool is killed, and a colleague types doctor in an empty directory',
   stale: 'after such a handover, the first operator repeats the command, and tries to undo a recovery',
   rival: 'a colleague executes a change that was previewed earlier',
+  renamed: 'a handover to a colleague who names the hosts by their addresses',
+  nap: 'the tool is suspended for longer than its lease, and goes on',
+  sleep: 'the tool is suspended until a colleague, who names the hosts by their addresses, has followed doctor',
 } as const;
 
 export type ChangeName = keyof typeof CHANGES;
@@ -39,7 +42,7 @@ export interface ChangeStory {
 
 type Choices = readonly (readonly [steps: readonly string[], events: readonly Incident[]])[];
 
-const KILLS: readonly Incident[] = ['kill', 'handover', 'stale'];
+const KILLS: readonly Incident[] = ['kill', 'handover', 'stale', 'renamed', 'nap', 'sleep'];
 const FAILURES: readonly Incident[] = ['crash', 'blink', 'power'];
 
 const ON_HOSTS: Record<ChangeName, Choices> = {
@@ -92,7 +95,7 @@ const ON_HOSTS: Record<ChangeName, Choices> = {
   drill: [
     [
       ['kill1', 'start1'],
-      ['kill', 'handover', 'rival'],
+      ['kill', 'handover', 'rival', 'sleep'],
     ],
   ],
 };
@@ -108,7 +111,7 @@ const IN_PODS: Partial<Record<ChangeName, Choices>> = {
   restart: [
     [
       ['stop1', 'start1'],
-      ['kill', 'handover', 'blink', 'rival'],
+      ['kill', 'handover', 'blink', 'rival', 'nap', 'sleep'],
     ],
   ],
 };

@@ -55,8 +55,9 @@ export class Team {
   }
 
   /** Completes a command such as `recover run` with the flags that name the cluster. */
-  onCluster(command: string): string {
-    return `raft-inspector ${command} ${this.site.flags}`;
+  onCluster(command: string, who?: Person): string {
+    const isRenamed = who === 'bob' && ['renamed', 'sleep'].includes(this.story.event);
+    return `raft-inspector ${command} ${isRenamed ? this.site.otherFlags : this.site.flags}`;
   }
 
   async type(who: Person, line: string): Promise<Typed> {
