@@ -199,7 +199,7 @@ export const FAULTS: readonly PlantedFault[] = [
     title: 'two restart jobs on Vault do not exclude each other',
     edits: [
       [
-        'cli/cluster/changes.ts',
+        'engine/operations/change/connected-cluster.ts',
         'hosts: hosts?.servers.map',
         'needsLock: !PLANTED && request.needsLock, hosts: PLANTED ? [] : hosts?.servers.map',
       ],
