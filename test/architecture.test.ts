@@ -295,6 +295,10 @@ const BESIDE_GATE: Readonly<Record<string, number>> = {
   'engine/workflows/recover/run/installer-procedure.ts': 5,
 };
 
+/** Begins a change, holds its gate, or takes steps that only the holder of one may take. */
+const STEERS =
+  /\bChange\.(?:begin|during)\(|\/change\/(?:change|gate)\.ts'|\bgate[.:]\S|\.gate\b|\b(?:whileLocked|runUpgrade|runMembership|runOnHosts|applyCures|stepDown)\(/;
+
 const SWAPS_DATA = /\b(?:setDataAside|installData|undoDataChange|finishInterruptedChange|applyOnHost)\(/;
 
 describe('architecture', () => {
@@ -428,6 +432,27 @@ describe('architecture', () => {
       swapping.filter(({ text }) => !/gate\.overwrite\(/.test(text)).map(({ file }) => file),
       [],
     );
+  });
+
+  it('lets no command begin a change, or use its gate', () => {
+    const wrong = all.filter(({ file, text }) => /^(?:cli|commands)\//.test(file) && STEERS.test(text));
+    assert.deepEqual(
+      wrong.map(({ file }) => file),
+      [],
+      'call a workflow',
+    );
+  });
+
+  it('recognises the usual ways to steer a change', () => {
+    for (const line of [
+      'const change = await Change.begin(request);',
+      'return whileLocked(opened, list, request, work);',
+      "import type { Gate } from '../../engine/operations/change/gate.ts';",
+      'await options.gate.stop(stop);',
+      'await runUpgrade(cluster, plan, run);',
+    ])
+      assert.match(line, STEERS);
+    assert.doesNotMatch('const others = await findChanges(opened, list);', STEERS);
   });
 
   it('recognises the usual ways past the gate', () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { refuseOldUpgrade } from '../../src/cli/upgrade/answer.ts';
+import { refuseOldUpgrade } from '../../src/engine/workflows/upgrade/find-upgrade.ts';
 import { readRecords } from '../../src/engine/operations/change/records.ts';
 import { undoDataChange } from '../../src/engine/sites/data.ts';
 import { fingerprintTree } from '../../src/engine/system/tree.ts';

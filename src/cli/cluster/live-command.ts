@@ -4,7 +4,7 @@ import { NoClusterError, UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
 import { keepToEndpoints } from '../../engine/live/point-client.ts';
-import { showWarning } from '../frame/output-options.ts';
+import { manner, showWarning } from '../frame/output-options.ts';
 import { clientEnvironment, checkEndpoint, isNamedIn, withPlainScheme } from './client-environment.ts';
 import {
   buildConnection,
@@ -19,7 +19,7 @@ import {
 } from './live-flags.ts';
 import { withClusterNamed } from './name-cluster.ts';
 import { givenFlags, splitCommas, withJoinedLists } from '../flags/common.ts';
-import type { ConnectionFlags } from '../../engine/model/command.ts';
+import type { ConnectedCluster } from '../../engine/operations/change/connected-cluster.ts';
 import type { EndpointState } from '../../engine/live/endpoint-state.ts';
 import type { Profile } from '../../engine/workflows/profiles/profile.ts';
 import type { FoundServers } from '../../engine/sites/servers/usable-servers.ts';
@@ -29,16 +29,7 @@ import { orElse } from '../../engine/system/or-else.ts';
 export { liveFlags, type LiveFlagValues };
 
 /** An open cluster, and how it was named on the command line. */
-export interface OpenedCluster {
-  readonly cluster: LiveCluster;
-  readonly endpoints: readonly string[];
-  readonly isLab: boolean;
-  /** The flags to repeat in suggested commands. They hold the paths of keys, never the keys. */
-  readonly connection: ConnectionFlags;
-  /** The certificates in use, or null for plain connections. */
-  readonly tls: Connection['tls'];
-  /** Opens the same cluster through these endpoints only. */
-  readonly through: (endpoints: readonly string[]) => Promise<LiveCluster>;
+export interface OpenedCluster extends ConnectedCluster {
   /** Like `through`, for reading. It does not even follow a redirect to the leader. */
   readonly only: (endpoints: readonly string[]) => Promise<LiveCluster>;
   /** Asks one of `endpoints` about itself. */
@@ -47,7 +38,6 @@ export interface OpenedCluster {
   readonly reached: Connection;
   /** Set if `endpoints` cannot be connected to directly. */
   readonly route: Connection['route'];
-  /** Null unless the cluster is reached through hosts. */
   readonly hosts: ClusterHosts | null;
   /** Closes the cluster and the connections to the hosts. */
   readonly close: () => Promise<void>;
@@ -112,6 +102,7 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         return askEndpoint(product, connection, endpoint, timeoutMs);
       },
       reached: connection,
+      warn: manner().quiet ? undefined : showWarning,
       close: () => cluster.close().finally(() => opened?.close()),
     };
   } catch (error) {

@@ -10,10 +10,9 @@ import type { Scenario } from '../../engine/workflows/drill/scenario.ts';
 import type { DrillSource } from '../../engine/workflows/drill/source.ts';
 import { newSeed } from '../../engine/workflows/drill/traffic.ts';
 import { scenarioNamed } from '../../engine/workflows/drill/scenarios/index.ts';
-import { DrillHooks, startEarlier, undoEarlier } from '../../engine/workflows/drill/staging/drill-hooks.ts';
+import { startEarlier, undoEarlier } from '../../engine/workflows/drill/staging/drill-hooks.ts';
 import { DrillJournal } from '../../engine/workflows/drill/staging/drill-journal.ts';
-import { whileLocked } from '../cluster/changes.ts';
-import { describeDrill, type OwnCluster, withOwnCluster } from '../../engine/workflows/drill/staging/own-cluster.ts';
+import { type OwnCluster, withOwnCluster } from '../../engine/workflows/drill/staging/own-cluster.ts';
 import { estimateSeconds, planDrill, refuseScenario } from '../../engine/workflows/drill/staging/plan-drill.ts';
 import type { Hooks } from '../../engine/workflows/drill/staging/run-hooks.ts';
 import { forecastCluster } from '../../engine/workflows/drill/staging/forecast-drill.ts';
@@ -27,6 +26,7 @@ import { showOnStderr } from '../frame/output-options.ts';
 import { stagingPlanScreen } from '../render/drill.ts';
 import { listAfterElection } from '../../engine/cluster/election.ts';
 import { confirmOtherVoters } from '../../engine/live/confirm-voters.ts';
+import { underDrillLock } from '../../engine/workflows/drill/staging/hook-lock.ts';
 
 const ASK_MS = 10_000;
 const REACH_MS = 2000;
@@ -118,21 +118,14 @@ async function planAndRun<T>(
   async function* openRoutes(): AsyncIterable<LiveCluster> {
     for (const route of await findRoutes(endpoints, cluster.kind, { list, through })) yield await through(route);
   }
-  return whileLocked(
-    opened,
-    list,
-    { command: 'drill run', kind: 'drill', lock: 'optional', needsLock, run: runId },
-    async ({ change, records }) => {
-      const record = change.record(records, describeDrill(runId, scenario.name, list));
-      const control = new DrillHooks({ cluster, list, endpoints, hooks, onStop }, journal, change.gate);
-      const rows = control.describeMembers();
-      const connect = () => Promise.resolve(opened.reached);
-      const commands = { command: formatCommand(request.again), recoverCommand: null };
-      const own = { control, plan, runId, list, rows, endpoints, connect, ...commands };
-      const run = (staging: OwnCluster): Promise<T> => work({ ...source, file: { ...source.file, seed } }, staging);
-      return withOwnCluster(own, openRoutes, run).finally(() => record.end(journal.unfinished() !== null));
-    },
-  ).catch((error: unknown) => {
+  const drill = { runId, scenario: scenario.name, needsLock, hooks, onStop, journal };
+  return underDrillLock(opened, list, drill, (control) => {
+    const rows = control.describeMembers();
+    const connect = () => Promise.resolve(opened.reached);
+    const commands = { command: formatCommand(request.again), recoverCommand: null };
+    const own = { control, plan, runId, list, rows, endpoints, connect, ...commands };
+    return withOwnCluster(own, openRoutes, (staging) => work({ ...source, file: { ...source.file, seed } }, staging));
+  }).catch((error: unknown) => {
     offerOverrides([error], request.again, request.overrides);
     throw error;
   });

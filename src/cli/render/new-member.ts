@@ -8,15 +8,7 @@ import { escapeControl } from '../frame/escape.ts';
 import { showOnStderr } from '../frame/output-options.ts';
 import { hang, manualLines } from './screen.ts';
 import type { Lines, Style } from './style.ts';
-
-/** How the operator starts a new member by hand. */
-export interface StartAdvice {
-  readonly name: string;
-  /** The changes to the settings of an installed server. */
-  readonly changes: readonly ManualStep[];
-  /** A whole command. It is empty if the changes are all that can be said. */
-  readonly command: readonly string[];
-}
+import type { StartAdvice } from '../../engine/workflows/membership/plan-change.ts';
 
 export function* startAdviceLines({ name, changes, command }: StartAdvice, product: Product, style: Style): Lines {
   const { hostAdvice } = product.recovery;

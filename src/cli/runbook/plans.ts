@@ -8,7 +8,6 @@ import { checkPeerAddress, startCommand } from '../../engine/operations/members/
 import { listMembers, type LiveMember, type MemberList, memberNamed, nameOf } from '../../engine/live/member-list.ts';
 import { type MembershipRequest, planMembership } from '../../engine/operations/members/plan.ts';
 import { canBeAsked, ownApi } from '../../engine/operations/install/plan/plan-product.ts';
-import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { withoutCredentials } from '../../engine/model/secrets.ts';
 import { refuseCredentials } from '../cluster/client-environment.ts';
 import { recoveryRunbook } from '../../engine/workflows/runbook/recovery-runbook.ts';
@@ -21,9 +20,7 @@ import { shortId } from '../frame/change-command.ts';
 import { withCluster, type LiveFlagValues, liveFlags, type OpenedCluster } from '../cluster/live-command.ts';
 import { lastingEndpoints, lastingFlags } from '../cluster/lasting-connection.ts';
 import { resolveAddress, checkMemberId } from '../flags/member.ts';
-import { settingsFor } from '../cluster/membership-command.ts';
 import { isPlannedOnHosts } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import { readUpgradePlan } from '../upgrade/plan-file.ts';
 import { command, commandText, type ConnectionFlags, placeholder, unquoted } from '../../engine/model/command.ts';
 import { givenFlags } from '../flags/common.ts';
 import type { PlanName } from '../../engine/operations/install/plan/commands.ts';
@@ -31,6 +28,9 @@ import { plainText } from '../../engine/model/markdown-text.ts';
 import { renderMarkdown } from '../../engine/workflows/runbook/markdown.ts';
 import { renderScript } from '../../engine/workflows/runbook/shell-script.ts';
 import { toYaml } from '../frame/serialize.ts';
+import type { RecoveryPlan } from '../../engine/model/plan-schema.ts';
+import { settingsFor } from '../../engine/workflows/membership/plan-change.ts';
+import { readUpgradePlan } from '../../engine/workflows/upgrade/find-upgrade.ts';
 
 export type RunbookFormat = 'md' | 'sh' | 'yaml';
 

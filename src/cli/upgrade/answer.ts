@@ -4,22 +4,11 @@ import type { MemberList } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Command, commandText, type ConnectionFlags } from '../../engine/model/command.ts';
 import { finding, type Finding } from '../../engine/model/finding.ts';
-import { isOldRelease, oldReleaseError } from '../../engine/model/old-release.ts';
 import { planUpgrade, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import type { OpenedCluster } from '../cluster/live-command.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { alreadyLines, upgradeReportLines } from '../render/upgrade.ts';
-
-export function isOver({ state }: UpgradeReport): boolean {
-  return state === 'done' || state === 'unverified';
-}
-
-/** A rollback keeps the version of its upgrade, whichever release has begun it. @throws {RefusedError} `old-release`. */
-export function refuseOldUpgrade({ tool, rollBack }: UpgradePlan, report: UpgradeReport): void {
-  if (isOldRelease(tool) && rollBack === undefined && !isOver(report) && report.state !== 'aborted')
-    throw oldReleaseError('the plan of this upgrade', 'If it has not begun, make a new plan');
-}
+import type { ReachedVersion } from '../../engine/workflows/upgrade/choose-upgrade.ts';
 
 /**
  * Where an upgrade stands, with exit 11 if it is over and could not be verified.
@@ -60,16 +49,8 @@ function unanswered(connection: ConnectionFlags): Finding {
   });
 }
 
-/**
- * The answer of `upgrade run --to` for a cluster whose members all run that version.
- * @param last The report of the upgrade that has brought it, if that is recorded.
- */
-export function alreadyAnswer(
-  to: string,
-  { opened, list }: { readonly opened: OpenedCluster; readonly list: MemberList },
-  isExecuted: boolean,
-  last: UpgradeReport | null,
-): Answer<UpgradeReport> {
+/** The answer of `upgrade run --to` for a cluster whose members all run that version. */
+export function alreadyAnswer({ to, opened, list, last }: ReachedVersion, isExecuted: boolean): Answer<UpgradeReport> {
   const { kind } = opened.cluster;
   const facts = {
     planId: '',

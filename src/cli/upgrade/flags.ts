@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core';
 import { UsageError } from '../../engine/errors.ts';
 import { FULL_VERSION } from '../../engine/model/version.ts';
-import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { durationFlag, textFlag, textsFlag, type Values } from '../flags/common.ts';
 import { hiddenCommand, unsealFlags } from '../flags/join.ts';
 import { recordedAgeFlags } from '../flags/snapshot-age.ts';
+import type { Turns } from '../../engine/workflows/upgrade/make-plan.ts';
 
 export const upgradePlanArg = Args.string({
   description: 'File that upgrade plan wrote (default: the last upgrade of the named cluster)',
@@ -51,17 +51,13 @@ export function parseTo(word: string): string {
   throw new UsageError(`--to "${word}" is not a version`, 'Write all three numbers: 3.5.16');
 }
 
-/** The flags that are typed now outrank the plan. */
-export function withTurnFlags<Plan extends Pick<UpgradePlan, 'hookRestart' | 'overrides'>>(
-  plan: Plan,
-  flags: Values<typeof turnFlags>,
-  overrides: readonly string[],
-): Plan {
-  const { 'hook-prepare': hookPrepare, 'hook-restart': hookRestart, check: checkCommands, soak: soakMs } = flags;
-  const given = Object.entries({ hookPrepare, hookRestart, checkCommands, soakMs }).filter(
-    ([, value]) => value !== undefined,
-  );
-  return { ...plan, ...Object.fromEntries(given), overrides: [...new Set([...plan.overrides, ...overrides])] };
+export function turnsOf(flags: Values<typeof turnFlags>): Turns {
+  return {
+    hookPrepare: flags['hook-prepare'],
+    hookRestart: flags['hook-restart'],
+    checkCommands: flags.check,
+    soakMs: flags.soak,
+  };
 }
 
 function seconds(ms: number | undefined): string | undefined {

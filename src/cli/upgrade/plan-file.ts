@@ -1,16 +1,23 @@
-import { RefusedError } from '../../engine/errors.ts';
-import type { LiveCluster } from '../../engine/live/cluster.ts';
-import { type MemberList, memberOf } from '../../engine/live/member-list.ts';
+import fs from 'node:fs';
+import { UsageError } from '../../engine/errors.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
 import { writeNewFile } from '../../engine/operations/install/case/case-directory.ts';
-import { readTextFile } from '../../engine/system/text-file.ts';
-import { isPlannedOnHosts, UPGRADE_PLAN, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { isPlannedOnHosts, type UpgradePlan, withOtherEndpoints } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { liveFlags, type LiveFlagValues, profileOf, namesHosts } from '../cluster/live-flags.ts';
-import { givenFlags, withJoinedLists } from '../flags/common.ts';
+import { givenFlags, type Values, withJoinedLists } from '../flags/common.ts';
 import { hostFlags } from '../flags/hosts.ts';
 import { toYaml } from '../frame/serialize.ts';
 import { commandText, type ConnectionFlags, placeholder } from '../../engine/model/command.ts';
+import { lastingEndpoints, lastingFlags } from '../cluster/lasting-connection.ts';
+import { type OpenedCluster, withCluster } from '../cluster/live-command.ts';
+import { recordsOf } from '../../engine/operations/change/connected-cluster.ts';
+import type { Records } from '../../engine/operations/change/records.ts';
+import { pathExists } from '../../engine/system/permission.ts';
+import { type FoundUpgrade, fromRecord, readUpgradePlan } from '../../engine/workflows/upgrade/find-upgrade.ts';
+import type { PlanRequest } from '../../engine/workflows/upgrade/make-plan.ts';
+import { type snapshotFlags, type turnFlags, turnsOf } from './flags.ts';
 
-const MAX_PLAN_BYTES = 1024 * 1024;
+const LIST_MS = 10_000;
 
 /** Writes a plan for people to read: YAML, or JSON where the name ends so. @throws {UsageError} When the file exists. */
 export async function writeUpgradePlan(file: string, plan: UpgradePlan): Promise<void> {
@@ -20,16 +27,15 @@ export async function writeUpgradePlan(file: string, plan: UpgradePlan): Promise
   writeNewFile(file, text);
 }
 
-/** @throws {UsageError} When the file is not a valid plan; names the wrong field. */
-export async function readUpgradePlan(file: string): Promise<UpgradePlan> {
-  const text = readTextFile(file, MAX_PLAN_BYTES);
-  const { readYaml } = await import('../../engine/system/read-yaml.ts');
-  const make = commandText('upgrade plan', [], { to: placeholder('version'), endpoint: placeholder('host:port') });
-  return readYaml(text, UPGRADE_PLAN, { name: file, hint: `An upgrade plan is expected. To make one: ${make}` });
+/** Stores a plan that the tool keeps, so that later commands on this machine find its hooks. */
+export async function keepPlan({ file, isNamed, plan }: FoundUpgrade): Promise<void> {
+  if (isNamed) return;
+  if (pathExists(file) && (await readUpgradePlan(file)).planId === plan.planId) fs.rmSync(file);
+  await writeUpgradePlan(file, plan);
 }
 
 /** How to connect: flags typed now override those in the plan. So do hosts for its endpoints, and the reverse. */
-export async function planConnection(plan: UpgradePlan, given: LiveFlagValues): Promise<LiveFlagValues> {
+async function planConnection(plan: UpgradePlan, given: LiveFlagValues): Promise<LiveFlagValues> {
   const typed = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
   const profile = given.profile === undefined ? null : await profileOf(given, process.env);
   const hasHosts = namesHosts(given) || (namesHosts(profile) && given.endpoint === undefined);
@@ -48,16 +54,60 @@ export function typedConnection(given: LiveFlagValues): ConnectionFlags {
   return givenFlags(liveFlags, withJoinedLists(given));
 }
 
-/** @throws {RefusedError} `wrong-cluster`. */
-export function refuseOtherCluster(
-  { kind, clusterId, members }: UpgradePlan,
+/**
+ * Opens the cluster of a plan file, or else the one that the flags name, with its last upgrade.
+ * @throws {UsageError} If there is none.
+ */
+export async function withUpgrade<T>(
+  file: string | undefined,
+  flags: LiveFlagValues,
+  work: (found: FoundUpgrade, opened: OpenedCluster, records: Records) => Promise<T>,
+): Promise<T> {
+  if (file !== undefined) {
+    const plan = await readUpgradePlan(file);
+    return withCluster(await planConnection(plan, flags), async (opened) =>
+      work({ file, isNamed: true, plan, begunWith: [] }, opened, await recordsOf(opened, plan)),
+    );
+  }
+  if (Object.keys(givenFlags(liveFlags, flags)).length === 0)
+    throw new UsageError(
+      'no plan given',
+      'Name the file that upgrade plan wrote, or the cluster with --host, --statefulset or --container',
+    );
+  return withCluster(flags, async (opened) => {
+    const list = opened.hosts === null ? await opened.cluster.memberList({ timeoutMs: LIST_MS }) : null;
+    const records = await recordsOf(opened, list);
+    const found = await fromRecord(records.found.upgrade);
+    if (found !== null) return work(found, opened, records);
+    const doubt = records.doubts.upgrade === undefined ? '' : `, because ${records.doubts.upgrade}`;
+    throw new UsageError(
+      `no plan is given, and none is found with this cluster${doubt}`,
+      `Name its file, or begin an upgrade: ${commandText('upgrade run', [], { to: placeholder('version'), ...opened.connection })}`,
+    );
+  });
+}
+
+/** What the flags say about a new plan. */
+export function planRequest(
+  opened: OpenedCluster,
+  flags: LiveFlagValues & Values<typeof turnFlags & typeof snapshotFlags>,
+  more: Pick<PlanRequest, 'overrides' | 'tool' | 'timeoutMs'>,
+): PlanRequest {
+  const { snapshot, 'require-recorded-age': requiresRecordedAge } = flags;
+  const describeConnection = (list: MemberList) => lastingConnection(opened, list, flags);
+  return { ...more, turns: turnsOf(flags), snapshot, requiresRecordedAge, describeConnection };
+}
+
+/** Settings from the environment are stored too, because the upgrade may continue in another shell. */
+async function lastingConnection(
+  { cluster: { kind }, endpoints, through, hosts }: OpenedCluster,
   list: MemberList,
-  cluster: LiveCluster,
-): void {
-  const wrong = (message: string) => new RefusedError('wrong-cluster', message, 'Check the endpoints, or plan again');
-  if (cluster.kind !== kind) throw wrong(`a cluster of ${cluster.kind} answers; the plan is for ${kind}`);
-  // The kind stands in for the name of a cluster that a token may not read. Its members then identify it.
-  const isUnnamed = [clusterId, list.clusterId].includes(kind);
-  if (isUnnamed && members.some(({ id }) => memberOf(list, id) !== undefined)) return;
-  if (list.clusterId !== clusterId) throw wrong(`cluster ${list.clusterId} answers; the plan is for ${clusterId}`);
+  flags: LiveFlagValues,
+): Promise<UpgradePlan['connection']> {
+  if (flags.lab !== undefined) return givenFlags(liveFlags, flags) as UpgradePlan['connection'];
+  const given = givenFlags(liveFlags, lastingFlags(flags, kind)) as UpgradePlan['connection'];
+  const { endpoint: _ignored, ...withoutEndpoints } = given;
+  if (hosts !== null) return { ...withoutEndpoints, 'cluster-kind': kind };
+  const stays = lastingEndpoints(list, kind, await withOtherEndpoints(endpoints, list, through));
+  return { ...given, endpoint: stays.length === 0 ? [...endpoints] : stays, 'cluster-kind': kind };
 }

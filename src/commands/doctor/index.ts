@@ -14,23 +14,22 @@ import { withMoreData, withPartialResult } from '../../cli/frame/failure.ts';
 import { manner, showOnStderr } from '../../cli/frame/output-options.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
-import { findChanges, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
+import { withChanges } from '../../cli/cluster/changes.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import type { OtherChanges } from '../../engine/operations/change/notices.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
 import {
-  applyCures,
-  examine,
-  type Examination,
-  type DoctorReport,
   buildReport,
+  type DoctorReport,
+  type Examination,
+  examine,
   NoListError,
 } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
 import { hostsOf } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
-import { InspectorError, NoClusterError, RefusedError, UnreachableError, UsageError } from '../../engine/errors.ts';
+import { InspectorError, NoClusterError, UnreachableError, UsageError } from '../../engine/errors.ts';
 import {
   command,
   type Command,
@@ -41,6 +40,8 @@ import {
 } from '../../engine/model/command.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { findChanges } from '../../engine/operations/change/connected-cluster.ts';
+import { cureCluster } from '../../engine/workflows/doctor/cluster/cure-cluster.ts';
 
 const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
@@ -164,19 +165,12 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
           list: found.list,
           answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others), verbose), others),
         };
-      // Defragmenting replaces the file at the path of the database.
-      await (await import('../../engine/operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
-      await whileLocked(opened, found.list, { command: 'doctor', kind: null, lock: 'optional' }, () => {
-        this.changing(this.executeCommand(found, connection));
-        return applyCures(cluster, found.cures, {
-          timeoutMs: flags['step-timeout'] ?? STEP_MS,
-          pause: REAL_CLOCK.pause,
-          begun: (cure) => this.progress(0, 0, describeCure(cure)),
-        }).catch((error: unknown) => {
-          // A step that has failed may have left something behind, so the cluster has to be examined again.
-          if (!(error instanceof InspectorError) || error instanceof RefusedError) throw error;
-          throw withPartialResult(error, { data: null, next: [command('doctor')] });
-        });
+      await cureCluster(opened, found, {
+        timeoutMs: flags['step-timeout'] ?? STEP_MS,
+        onBegin: () => this.changing(this.executeCommand(found, connection)),
+        begun: (cure) => this.progress(0, 0, describeCure(cure)),
+        // A step that has failed may have left something behind, so the cluster has to be examined again.
+        onFailure: (error) => withPartialResult(error, { data: null, next: [command('doctor')] }),
       });
       const [after, left] = await this.look(opened, false);
       const done = buildReport(cluster.kind, { ...after, cures: found.cures }, left, true);

@@ -2,17 +2,18 @@ import { Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
-import { findChanges, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
+import { withChanges } from '../../cli/cluster/changes.ts';
 import { stepdownLines } from '../../cli/render/cluster.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { RefusedError } from '../../engine/errors.ts';
 import { memberNamed, nameOf } from '../../engine/live/member-list.ts';
-import { chooseTarget, requireLeader, stepDown, type StepdownReport } from '../../engine/live/leader-gap.ts';
+import { chooseTarget, requireLeader, type StepdownReport } from '../../engine/live/leader-gap.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
-import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { listAfterElection } from '../../engine/cluster/election.ts';
+import { findChanges } from '../../engine/operations/change/connected-cluster.ts';
+import { moveLeadership } from '../../engine/workflows/membership/move-leadership.ts';
 
 interface StepdownData {
   state: 'preview' | 'done' | 'already';
@@ -102,11 +103,10 @@ transfer-target if it is down or not a voter, and no-leader.`;
         };
         return withChanges(preview, await findChanges(opened, list));
       }
-      const progress = (text: string): void => this.progress(0, 0, text);
-      const request = { command: 'leader stepdown', kind: null, lock: 'optional', progress } as const;
-      const done = await whileLocked(opened, list, request, () => {
-        this.changing(command('leader show', [], connection));
-        return stepDown(cluster, before, target, { timeoutMs, ...REAL_CLOCK });
+      const done = await moveLeadership(opened, list, target, {
+        timeoutMs,
+        progress: (text) => this.progress(0, 0, text),
+        onBegin: () => this.changing(command('leader show', [], connection)),
       });
       const { after, gapMs } = done;
       return {

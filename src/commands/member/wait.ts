@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { findChanges, recordsOf } from '../../cli/cluster/changes.ts';
 import { readCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
 import { memberIdArg } from '../../cli/flags/member.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
@@ -13,6 +12,7 @@ import { type LiveMember, type MemberList, memberNamed, nameOf, unknownMember } 
 import { command } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
+import { findChanges, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
 
 interface MemberWaitReport {
   member: LiveMember;

@@ -1,12 +1,11 @@
-import { randomUUID } from 'node:crypto';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags, type Executed } from '../../cli/frame/change-command.ts';
-import { whileLocked } from '../../cli/cluster/changes.ts';
 import { withCluster, liveFlags } from '../../cli/cluster/live-command.ts';
 import { head } from '../../cli/render/screen.ts';
 import { versionInUse } from '../../engine/workflows/upgrade/waits.ts';
 import { command, withFlags } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { enableFeatures } from '../../engine/workflows/upgrade/enable-features.ts';
 
 interface UpgradeEnableReport {
   /** `already`: all features of this version are enabled. */
@@ -62,10 +61,7 @@ old-member if a member does not support the new features.`;
       const consent = await consentTo({ ...flags, clusterId, isLab, severe, preview: preview.screen });
       const again = command('upgrade enable', [], connection);
       if (consent === 'preview') return { ...preview, next: [withFlags(again, executeFlags(clusterId, !isLab))] };
-      await whileLocked(opened, list, { command: 'upgrade enable', kind: null, lock: 'optional' }, () => {
-        this.changing(again);
-        return raising.raise(level.supported, { changeId: randomUUID(), timeoutMs });
-      });
+      await enableFeatures(opened, list, level.supported, { timeoutMs, onBegin: () => this.changing(again) });
       return answer('done', `every member runs ${version}, with all its features`);
     });
   }

@@ -1,12 +1,10 @@
 import { Flags } from '@oclif/core';
-import { recordsOf } from '../../cli/cluster/changes.ts';
 import { liveFlags, readCluster } from '../../cli/cluster/live-command.ts';
 import { givenFlags, outputFlag } from '../../cli/flags/common.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { upgradePlanLines } from '../../cli/render/upgrade.ts';
 import { hookFlags, parseTo, repeatChecks, snapshotFlags, toFlag, turnFlags } from '../../cli/upgrade/flags.ts';
-import { makePlan } from '../../cli/upgrade/make-plan.ts';
-import { typedConnection, writeUpgradePlan } from '../../cli/upgrade/plan-file.ts';
+import { planRequest, typedConnection, writeUpgradePlan } from '../../cli/upgrade/plan-file.ts';
 import { saveBefore } from '../../cli/upgrade/own-snapshot.ts';
 import { listAfterElection } from '../../engine/cluster/election.ts';
 import { EXIT } from '../../engine/errors.ts';
@@ -19,6 +17,8 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { needsSnapshot } from '../../engine/workflows/upgrade/forecast-upgrade.ts';
 import { warnOfRollout } from '../../engine/workflows/upgrade/rollout.ts';
 import { type UpgradePlan as Plan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
+import { recordsOf } from '../../engine/operations/change/connected-cluster.ts';
+import { makePlan } from '../../engine/workflows/upgrade/make-plan.ts';
 
 interface UpgradePlanReport extends Plan {
   /** Where the plan was written. */
@@ -76,21 +76,23 @@ release that is newer than this tool. If an endpoint could not be read, the plan
       const list = await confirmFollowers(cluster, await listAfterElection(cluster, { timeoutMs }));
       const to = wantedVersion(list, asked);
       const records = await recordsOf(opened, list);
-      const request = { to, flags, overrides, records, tool: this.config.version, timeoutMs };
-      const { plan, checks, findings } = await makePlan(opened, list, request).catch((error: unknown) => {
-        const typed = {
-          to: flags.to,
-          ...repeatChecks(flags),
-          ...givenFlags(hookFlags, flags),
-          ...typedConnection(flags),
-        };
-        offerOverrides(
-          [error],
-          command('upgrade plan', [], { ...typed, snapshot: flags.snapshot, output: flags.output }),
-          overrides,
-        );
-        throw error;
-      });
+      const request = planRequest(opened, flags, { overrides, tool: this.config.version, timeoutMs });
+      const { plan, checks, findings } = await makePlan({ opened, list, records }, to, request).catch(
+        (error: unknown) => {
+          const typed = {
+            to: flags.to,
+            ...repeatChecks(flags),
+            ...givenFlags(hookFlags, flags),
+            ...typedConnection(flags),
+          };
+          offerOverrides(
+            [error],
+            command('upgrade plan', [], { ...typed, snapshot: flags.snapshot, output: flags.output }),
+            overrides,
+          );
+          throw error;
+        },
+      );
       const rollout = await warnOfRollout(plan, hosts?.servers ?? []);
       await writeUpgradePlan(file, plan);
       const saving = hosts === null && needsSnapshot(plan, []) ? saveBefore(to, connection) : null;

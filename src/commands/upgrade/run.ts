@@ -1,20 +1,10 @@
-import path from 'node:path';
 import { Flags, type Interfaces } from '@oclif/core';
-import { recordsOf } from '../../cli/cluster/changes.ts';
 import { liveFlags, type OpenedCluster, withCluster } from '../../cli/cluster/live-command.ts';
 import { countFlag, outputFlag } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { changeFlags, executeFlags } from '../../cli/frame/change-command.ts';
 import { showWarning } from '../../cli/frame/output-options.ts';
-import { alreadyAnswer, refuseOldUpgrade } from '../../cli/upgrade/answer.ts';
-import {
-  type FoundUpgrade,
-  fromRecord,
-  listLackedCommands,
-  readEvents,
-  withoutFile,
-  withUpgrade,
-} from '../../cli/upgrade/find-upgrade.ts';
+import { alreadyAnswer } from '../../cli/upgrade/answer.ts';
 import {
   parseTo,
   repeatChecks,
@@ -25,35 +15,16 @@ import {
   toFlag,
   turnFlags,
   upgradePlanArg,
-  withTurnFlags,
 } from '../../cli/upgrade/flags.ts';
-import { snapshotOfPlan } from '../../cli/upgrade/given-snapshot.ts';
-import { makePlan } from '../../cli/upgrade/make-plan.ts';
-import { refuseOtherCluster, typedConnection } from '../../cli/upgrade/plan-file.ts';
+import { planRequest, typedConnection, withUpgrade } from '../../cli/upgrade/plan-file.ts';
 import { UpgradeCommand } from '../../cli/upgrade/upgrade-command.ts';
-import { isAboutCluster } from '../../engine/cluster/changes.ts';
-import { RefusedError, UsageError } from '../../engine/errors.ts';
-import { confirmFollowers } from '../../engine/live/confirm-voters.ts';
-import type { MemberList } from '../../engine/live/member-list.ts';
+import { UsageError } from '../../engine/errors.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { offerOverrides } from '../../engine/model/liftable-error.ts';
-import { showList } from '../../engine/model/measure-words.ts';
-import type { Records } from '../../engine/operations/change/records.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { hasMembersOf, leadsTo, withScope } from '../../engine/workflows/upgrade/plan-scope.ts';
-import { snapshotOf, type UpgradeEvent } from '../../engine/workflows/upgrade/upgrade-journal.ts';
-import { type UpgradePlan, wantedVersion } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import {
-  findEarlierFaults,
-  findEarlierHistory,
-  recordedEvents,
-  withoutCommands,
-} from '../../engine/workflows/upgrade/upgrade-record.ts';
-import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
-import { checkFinished } from '../../engine/workflows/upgrade/verify-member.ts';
-import { asPlanned } from '../../engine/workflows/upgrade/version-rules.ts';
-import { readMembersAtStart } from '../../engine/workflows/upgrade/waits.ts';
+import type { UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import type { UpgradeRequest } from '../../engine/workflows/upgrade/carry-out.ts';
+import { type ChoiceOptions, chooseUpgrade, continueUpgrade } from '../../engine/workflows/upgrade/choose-upgrade.ts';
 
 const PLAN_MS = 10_000;
 const CHECK_MS = 600_000;
@@ -112,102 +83,37 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       throw new UsageError(`--to cannot be combined with the plan ${args.plan}`, 'Leave out one of them');
     if (flags.to === undefined && flags.output !== undefined)
       throw new UsageError('--output needs --to', `Or give it to ${commandText('upgrade plan')}`);
-    if (flags.to !== undefined) {
-      const to = parseTo(flags.to);
-      return withCluster(flags, (opened) => this.reach(to, opened, flags, overrides));
-    }
-    return withUpgrade(args.plan, flags, async (found, opened, records) => {
-      const list = await readMembers(opened, readEvents(found, records, found.isNamed), flags);
-      return this.follow(
-        { ...found, plan: withTurnFlags(found.plan, flags, overrides) },
-        { opened, list, records },
-        flags,
-      );
+    const optionsFor = (opened: OpenedCluster): ChoiceOptions => ({
+      ...planRequest(opened, flags, {
+        overrides,
+        tool: this.config.version,
+        timeoutMs: this.globals.timeout ?? PLAN_MS,
+      }),
+      isPreview: !flags.execute,
+      checkMs: flags['restart-timeout'] ?? CHECK_MS,
+      output: flags.output,
+      warn: showWarning,
     });
-  }
-
-  /** Continues the unfinished upgrade to this version, or plans a new one. */
-  private async reach(asked: string, opened: OpenedCluster, flags: RunFlags, overrides: readonly string[]) {
-    const { list, records } = await readStanding(opened, flags);
-    const record = records.found.upgrade;
-    const to = wantedVersion(list, asked);
-    const seen = { opened, list, records };
-    const placed = (found: FoundUpgrade): FoundUpgrade => ({ ...found, file: flags.output ?? found.file });
-    const recorded = record !== undefined && isAboutCluster(record, list) ? await fromRecord(record) : null;
-    const isSame = recorded !== null && leadsTo(recorded.plan, to);
-    if (isSame && record?.isOpen === true && hasMembersOf(recorded.plan, list)) {
-      // The command line alone says which commands are run.
-      const plan = withTurnFlags(withoutCommands(recorded.plan), flags, overrides);
-      return this.follow(placed({ ...recorded, plan }), seen, flags);
-    }
-    const { kind } = opened.cluster;
-    const faulty = findEarlierFaults(records, list, []).map(({ member }) => member);
-    const due = list.members.filter(
-      ({ id, version }) => version === null || asPlanned(kind, version, to) !== to || faulty.includes(id),
-    );
-    if (due.length === 0) {
-      const last = isSame ? upgradeReport(recorded.plan, list, readEvents(recorded, records)) : null;
-      // Without hosts, the record of a run that has failed on its last member may be on another machine.
-      if (last === null && opened.hosts === null && flags.execute)
-        await checkFinished(flags.check ?? [], list, to, flags['restart-timeout'] ?? CHECK_MS);
-      return alreadyAnswer(to, seen, flags.execute, last);
-    }
-    const timeoutMs = this.globals.timeout ?? PLAN_MS;
-    const { plan, findings } = await makePlan(opened, list, {
-      to,
-      flags,
-      overrides,
-      records,
-      tool: this.config.version,
-      timeoutMs,
-    }).catch((error: unknown) => {
-      const again = withFlags(this.repeat(undefined, flags), {
-        execute: flags.execute,
-        confirm: flags.confirm,
-        members: flags.members,
+    if (flags.to === undefined)
+      return withUpgrade(args.plan, flags, async (found, opened, records) =>
+        this.follow(await continueUpgrade(found, opened, records, optionsFor(opened)), flags),
+      );
+    const to = parseTo(flags.to);
+    return withCluster(flags, async (opened) => {
+      const chosen = await chooseUpgrade(to, opened, optionsFor(opened)).catch((error: unknown) => {
+        const { execute, confirm, members } = flags;
+        offerOverrides([error], withFlags(this.repeat(undefined, flags), { execute, confirm, members }), overrides);
+        throw error;
       });
-      offerOverrides([error], again, overrides);
-      throw error;
+      return 'plan' in chosen ? this.follow(chosen, flags) : alreadyAnswer(chosen, flags.execute);
     });
-    for (const { message } of findings) showWarning(message);
-    return this.follow(placed(withoutFile(withScope(plan, due, isSame ? recorded.plan : null))), seen, flags);
   }
 
-  private async follow(
-    planned: FoundUpgrade,
-    seen: { readonly opened: OpenedCluster; readonly list: MemberList; readonly records: Records },
-    flags: RunFlags,
-  ): Promise<Answer<UpgradeReport>> {
-    const { isNamed } = planned;
-    const { opened, list, records } = seen;
-    refuseOtherCluster(planned.plan, list, opened.cluster);
-    const events = readEvents(planned, records, isNamed);
-    const given = await this.readSnapshot(planned.plan, events, seen, flags);
-    const plan = { ...planned.plan, snapshot: given ?? (planned.plan.snapshot && snapshotOf(planned.plan, events)) };
-    const found = { ...planned, plan };
-    const standing = upgradeReport(plan, list, events);
-    refuseOldUpgrade(plan, standing);
-    const { state } = standing;
-    if (state === 'aborted')
-      throw new RefusedError(
-        'aborted',
-        'this upgrade was aborted',
-        `Plan again: ${commandText('upgrade plan', [], { to: plan.to, 'hook-prepare': plan.hookPrepare, 'hook-restart': plan.hookRestart, ...repeatChecks({ check: plan.checkCommands, soak: plan.soakMs }), ...opened.connection })}`,
-      );
-    if (state !== 'done') checkCommands(found, flags.to !== undefined);
-    const file = isNamed ? found.file : undefined;
+  private follow(request: UpgradeRequest, flags: RunFlags): Promise<Answer<UpgradeReport>> {
+    const { plan } = request;
+    const file = request.isNamed ? request.file : undefined;
     const repeated = { ...typedConnection(flags), ...repeatRestartFlags(flags) };
-    return this.carryOut({
-      ...found,
-      ...seen,
-      events,
-      mayBeginAgain: isNamed,
-      inherit: (now, own) => [
-        ...(now.found.upgrade?.id === plan.planId && own.length > 0
-          ? []
-          : [...findEarlierHistory(now, list, plan, own), ...findEarlierFaults(now, list, own)]),
-        ...(given === null ? [] : [{ event: 'snapshot', snapshot: given } as const]),
-      ],
+    return this.carryOut(request, {
       flags,
       extent: { oneStep: flags.step === true, mostMembers: flags.members, skipsRehearsal: flags['skip-rehearsal'] },
       describe: (needsConfirmation) => {
@@ -222,21 +128,6 @@ fewer than three voters, every restart is an outage, so you must confirm with th
         }),
       }),
     });
-  }
-
-  /** Verifies a `--snapshot` that the plan lacks. Once a member has been stopped, the earlier one stays the way back. */
-  private async readSnapshot(
-    plan: UpgradePlan,
-    events: readonly UpgradeEvent[],
-    { opened: { cluster }, list }: { readonly opened: OpenedCluster; readonly list: MemberList },
-    { snapshot: file, 'require-recorded-age': requiresAge }: RunFlags,
-  ): Promise<UpgradePlan['snapshot']> {
-    const isNew = file !== undefined && path.resolve(file) !== plan.snapshot?.file;
-    if (!isNew || events.some(({ event }) => event === 'restart')) return null;
-    const timeoutMs = this.globals.timeout ?? PLAN_MS;
-    const { snapshot, findings } = await snapshotOfPlan(file, { cluster, list, timeoutMs }, requiresAge);
-    for (const { message } of findings) showWarning(message);
-    return snapshot;
   }
 
   /** This command, without the flags that execute it. */
@@ -255,35 +146,4 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       override: this.globals.override,
     });
   }
-}
-
-/** The hosts show first whether a restart is under way, during which the members may not answer. */
-async function readStanding(opened: OpenedCluster, flags: RunFlags): Promise<{ list: MemberList; records: Records }> {
-  const onHosts = opened.hosts && (await recordsOf(opened, null));
-  const last = onHosts?.found.upgrade;
-  const list = await readMembers(opened, last?.isOpen === true ? recordedEvents(last) : [], flags);
-  return { list, records: onHosts ?? (await recordsOf(opened, list)) };
-}
-
-async function readMembers({ cluster }: OpenedCluster, events: readonly UpgradeEvent[], { execute }: RunFlags) {
-  const listed = await readMembersAtStart(cluster, events, REAL_CLOCK);
-  // A run confirms them before each restart.
-  return execute ? listed : confirmFollowers(cluster, listed);
-}
-
-/**
- * The commands of an upgrade are not in its record, so whoever continues it has to give them again.
- * @param isExplicit Whether the command line describes the whole upgrade, and so may choose other means.
- */
-function checkCommands(found: FoundUpgrade, isExplicit: boolean): void {
-  const lacked = listLackedCommands(found);
-  const needed = lacked.find((flag) => flag === 'check' || (flag === 'hook-restart' && !isExplicit));
-  const without = needed === 'check' ? '. To go on without a check, give --check true' : '';
-  if (needed !== undefined)
-    throw new UsageError(
-      `the unfinished upgrade was begun with --${needed}`,
-      `Its command is not recorded with the cluster. Give it again, or name a copy of the plan${without}`,
-    );
-  if (lacked.length > 0)
-    showWarning(`This upgrade was begun with ${showList(lacked.map((flag) => `--${flag}`))}, and goes on without.`);
 }

@@ -1,12 +1,13 @@
-import { findChanges, withChanges } from '../../cli/cluster/changes.ts';
+import { withChanges } from '../../cli/cluster/changes.ts';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { isOver, upgradeAnswer } from '../../cli/upgrade/answer.ts';
-import { listLackedCommands, readEvents, withUpgrade } from '../../cli/upgrade/find-upgrade.ts';
+import { upgradeAnswer } from '../../cli/upgrade/answer.ts';
 import { upgradePlanArg } from '../../cli/upgrade/flags.ts';
-import { refuseOtherCluster, typedConnection } from '../../cli/upgrade/plan-file.ts';
+import { typedConnection, withUpgrade } from '../../cli/upgrade/plan-file.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
-import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { isOver, type UpgradeReport, upgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
+import { findChanges } from '../../engine/operations/change/connected-cluster.ts';
+import { listLackedCommands, readEvents, refuseOtherCluster } from '../../engine/workflows/upgrade/find-upgrade.ts';
 
 const TIMEOUT_MS = 10_000;
 

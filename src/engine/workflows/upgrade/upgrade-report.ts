@@ -115,6 +115,10 @@ export function upgradeReport(
   };
 }
 
+export function isOver({ state }: UpgradeReport): boolean {
+  return state === 'done' || state === 'unverified';
+}
+
 function judgeStopping(list: MemberList, { members }: UpgradePlan): Pick<UpgradeReport, 'safeToStop' | 'isSafeToStop'> {
   const unsafe = (why: string) => ({ safeToStop: `no: ${why}`, isSafeToStop: false });
   const gone = members.find(({ id }) => memberOf(list, id) === undefined);

@@ -1,19 +1,19 @@
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { RefusedError } from '../../engine/errors.ts';
-import { unlessFailed } from '../../engine/live/failures.ts';
-import type { Finding } from '../../engine/model/finding.ts';
-import { ageFindings, requireRecordedAge, withShownTime } from '../../engine/operations/snapshot/age.ts';
-import { verifySnapshotPath } from '../../engine/operations/snapshot/index.ts';
-import { type Sameness, type SnapshotOrigin } from '../../engine/disk/snapshots/origin.ts';
-import type { CheckLine } from '../../engine/model/check-line.ts';
-import { serversOf, type SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
-import type { UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
-import { upgradeRules } from '../../engine/workflows/upgrade/version-rules.ts';
-import { isWholeCopy } from '../../engine/disk/snapshots/check-list.ts';
-import { commandText, placeholder } from '../../engine/model/command.ts';
-import type { UpgradedCluster } from '../../engine/live/upgrade-rules.ts';
+import { RefusedError } from '../../errors.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import type { Finding } from '../../model/finding.ts';
+import { ageFindings, requireRecordedAge, withShownTime } from '../../operations/snapshot/age.ts';
+import { verifySnapshotPath } from '../../operations/snapshot/index.ts';
+import { type Sameness, type SnapshotOrigin } from '../../disk/snapshots/origin.ts';
+import type { CheckLine } from '../../model/check-line.ts';
+import { serversOf, type SnapshotFileReport } from '../../model/snapshot-file.ts';
+import type { UpgradePlan } from './upgrade-plan.ts';
+import { upgradeRules } from './version-rules.ts';
+import { isWholeCopy } from '../../disk/snapshots/check-list.ts';
+import { commandText, placeholder } from '../../model/command.ts';
+import type { UpgradedCluster } from '../../live/upgrade-rules.ts';
 
 /** The cluster that is to be upgraded. */
 type Upgraded = Omit<UpgradedCluster, 'step'>;

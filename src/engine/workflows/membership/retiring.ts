@@ -1,32 +1,31 @@
 // The part of `member remove` and `member replace` that concerns the host of the member that leaves.
-import { InspectorError } from '../../engine/errors.ts';
-import type { ClusterKind, LiveCluster } from '../../engine/live/cluster.ts';
-import { resultOrError } from '../../engine/live/failures.ts';
-import { type MemberList, memberOf } from '../../engine/live/member-list.ts';
-import type { ChangeRecord } from '../../engine/model/change-record.ts';
-import { type Finding, finding } from '../../engine/model/finding.ts';
-import type { Gate } from '../../engine/operations/change/gate.ts';
-import type { MembershipPlan } from '../../engine/operations/members/plan.ts';
-import { type MembershipReport, runMembership } from '../../engine/operations/members/run.ts';
-import { productNamed } from '../../engine/products/index.ts';
-import type { HostServer } from '../../engine/sites/servers/find-server.ts';
-import type { Retired, Retiring } from '../../engine/workflows/membership/leaving.ts';
-import { recordsOf } from './changes.ts';
-import type { OpenedCluster } from './live-command.ts';
+import { InspectorError } from '../../errors.ts';
+import type { ClusterKind, LiveCluster } from '../../live/cluster.ts';
+import { resultOrError } from '../../live/failures.ts';
+import { type MemberList, memberOf } from '../../live/member-list.ts';
+import type { ChangeRecord } from '../../model/change-record.ts';
+import { type Finding, finding } from '../../model/finding.ts';
+import type { Gate } from '../../operations/change/gate.ts';
+import type { MembershipPlan } from '../../operations/members/plan.ts';
+import { type MembershipReport, runMembership } from '../../operations/members/run.ts';
+import { productNamed } from '../../products/index.ts';
+import type { Retired, Retiring } from './leaving.ts';
+import { type ConnectedCluster, recordsOf } from '../../operations/change/connected-cluster.ts';
+import type { HostServer } from '../../sites/servers/host-server.ts';
 
 interface Leaving {
   readonly plan: MembershipPlan;
   readonly retiring: Retiring | null;
 }
 
-const loadLeaving = () => import('../../engine/workflows/membership/leaving.ts');
+const loadLeaving = () => import('./leaving.ts');
 
 /**
  * Finds the server that is retired. Once its member is removed, only the unfinished record of this command shows it.
  * @param joiner The server of the new member, if it is on one of the hosts.
  */
 export async function planRetiring(
-  opened: OpenedCluster,
+  opened: ConnectedCluster,
   list: MemberList,
   { steps }: MembershipPlan,
   joiner: HostServer | null,

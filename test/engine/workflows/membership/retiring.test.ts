@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { warnOfRejoin } from '../../src/cli/cluster/retiring.ts';
-import { planMembership } from '../../src/engine/operations/members/plan.ts';
-import { down, listOf, member } from '../helpers/fake-live-cluster.ts';
+import { warnOfRejoin } from '../../../../src/engine/workflows/membership/retiring.ts';
+import { planMembership } from '../../../../src/engine/operations/members/plan.ts';
+import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 
 describe('the preview of member remove', () => {
   it('warns of a running server that would rejoin, and of no other', () => {

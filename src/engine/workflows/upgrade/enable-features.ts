@@ -1,0 +1,16 @@
+import { randomUUID } from 'node:crypto';
+import type { MemberList } from '../../live/member-list.ts';
+import { type ConnectedCluster, whileLocked } from '../../operations/change/connected-cluster.ts';
+
+/** Raises the feature level of a cluster that leaves this to its operator. `onBegin` is called under the lock. */
+export function enableFeatures(
+  opened: ConnectedCluster,
+  list: MemberList,
+  level: number,
+  { timeoutMs, onBegin }: { readonly timeoutMs: number; readonly onBegin: () => void },
+): Promise<void> {
+  return whileLocked(opened, list, { command: 'upgrade enable', kind: null, lock: 'optional' }, async () => {
+    onBegin();
+    await opened.cluster.raising?.().raise(level, { changeId: randomUUID(), timeoutMs });
+  });
+}
