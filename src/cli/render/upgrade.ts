@@ -70,6 +70,7 @@ export function* upgradeReportLines(
     {
       header: '',
       cell: (row) => {
+        if (row.isLeftOut === true) return style.caution('left out');
         if (row.isUnverified === true) return style.caution('unverified');
         if (row.fault !== undefined) return style.bad('failed');
         return row.isDone ? style.good('done') : row.isNext && !isOver ? style.caution('next') : '';
@@ -125,13 +126,14 @@ function describeStanding(
   isAborting: boolean,
 ): [string, string] {
   const { members, longestGapMs } = report;
-  const done = members.filter(({ isDone }) => isDone).length;
+  const reached = members.filter(({ isLeftOut }) => isLeftOut !== true);
+  const done = reached.filter(({ isDone }) => isDone).length;
   const count = `${done < members.length ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
   if (isAborting) return ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`];
   if (report.state === 'preview' && plan.rollBack !== undefined)
     return [
       'PREVIEW',
-      `${describeVersionChange(plan)} for ${counted(members.length - done, 'member')}, nothing changed`,
+      `${describeVersionChange(plan)} for ${counted(reached.length - done, 'member')}, nothing changed`,
     ];
   const gap = longestGapMs === null ? '' : `, longest gap ${showDuration(longestGapMs)}`;
   const hasStopped = findings.some(({ rule }) => rule === 'upgrade-stopped');

@@ -4,6 +4,7 @@ import type { MemberList } from '../../engine/live/member-list.ts';
 import { unreadFindings } from '../../engine/live/unread-endpoints.ts';
 import { type Command, commandText, type ConnectionFlags } from '../../engine/model/command.ts';
 import { finding, type Finding } from '../../engine/model/finding.ts';
+import { describeAbsent } from '../../engine/workflows/upgrade/absent-members.ts';
 import { planUpgrade, type UpgradePlan } from '../../engine/workflows/upgrade/upgrade-plan.ts';
 import { upgradeReport, type UpgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import type { Answer } from '../frame/base-command.ts';
@@ -22,7 +23,8 @@ export function upgradeAnswer(
   { hasHosts, connection = {} }: { hasHosts: boolean; connection?: ConnectionFlags },
 ): Answer<UpgradeReport> {
   const shown: UpgradeReport = list === null && report.state === 'done' ? { ...report, state: 'unverified' } : report;
-  const findings = [...unobserved(shown), ...(list === null ? [unanswered(connection)] : unreadFindings(list))];
+  const unread = list === null ? [unanswered(connection)] : unreadFindings(list);
+  const findings = [...unobserved(shown), ...describeAbsent(plan, list), ...unread];
   return {
     data: shown,
     findings,

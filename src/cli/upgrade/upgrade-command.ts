@@ -88,6 +88,8 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
     }
     const next = isOver(end.report) ? command('member list', [], connection) : onward;
     const answer = upgradeAnswer(end.report, plan, end.list, [next], { hasHosts, connection });
+    if (end.report.members.some(({ isLeftOut, isDone }) => isLeftOut && !isDone))
+      return { ...answer, exits: [EXIT.partial] };
     return { ...answer, ...(end.isUnobserved && { exits: [EXIT.unverifiable] }) };
   }
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import type { DoctorReport } from '../../../src/engine/workflows/doctor/cluster/examine.ts';
 import { startClient } from '../backup-helpers.ts';
 import { useBed, waitFor } from '../bed/bed.ts';
 import {
@@ -102,5 +103,44 @@ for (const product of ['etcd', 'vault', 'nomad', 'consul'] as const)
       await previewAndExecute(bed(), refused.next[0]);
       await assertAllRun('old');
       assert.deepEqual(await listMarks(), ['mark-before']);
+    });
+  });
+
+for (const product of ['etcd', 'vault'] as const)
+  describe(`hosts: five servers of ${product} after a failed check`, function () {
+    this.timeout(600_000);
+    const bed = useBed({ ...bedWithReleases(product), hosts: 5 });
+
+    it('are rolled back as doctor advises, although another host has died', async () => {
+      await planFlaw(bed(), 'fails the check');
+      const [from, to] = [await versionIn(bed(), 'old'), await versionIn(bed(), 'new')];
+      const turn = `--to ${to} --hook-prepare ./install.sh --check ./smoke-test.sh --soak 0s`;
+      const stopped = await type(bed(), `raft-inspector upgrade run ${turn} ${typedFlags(bed())} --execute`);
+      assert.match(stopped.problem, REASONS['fails the check'], stopped.said);
+      // The members are restarted in this order, so the second is untouched, and does not lead.
+      const { name } = stopped.data.members[1]!;
+      const dead = Number(name.at(-1));
+      await bed().powerOff(dead);
+
+      const hosts = bed().hostFlags().join(' ');
+      const advice = await waitFor(
+        'the advice',
+        async () => {
+          const { data, next, said } = await type<DoctorReport>(bed(), `raft-inspector doctor ${hosts}`);
+          assert.equal(data.checks.find((check) => check.name === 'members')?.ok, false, said);
+          return next.filter((line) => line.startsWith('raft-inspector upgrade '));
+        },
+        120_000,
+      );
+      assert.match(
+        advice.join('\n'),
+        /^raft-inspector upgrade abort --roll-back .*\nraft-inspector upgrade run .*--check <command>.*$/,
+      );
+      const back = advice[0]!.replace('<command>', './install.sh').replace(hosts, () => typedFlags(bed()));
+      const done = await previewAndExecute(bed(), back);
+      assert.match(done.problem, new RegExp(`${name} is down, so the rollback leaves it out`), done.said);
+      const versions = done.data.members.flatMap(({ isLeftOut, version }) => (isLeftOut ? [] : [version]));
+      assert.deepEqual([done.data.state, versions], ['done', [from, from, from, from]], done.said);
+      await bed().waitHealthy(bed().members.filter((n) => n !== dead));
     });
   });

@@ -1,5 +1,6 @@
 // Carries out an upgrade or a rollback under the lock, and reports how it has ended.
 import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { withRecordedRemoval } from '../../cluster/changes.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
 import { resultOrError, unlessFailed } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
@@ -13,6 +14,7 @@ import { type ForecastReport, reportForecast, runChecks } from '../../operations
 import { checkJournalPlace, runPlace } from '../../operations/steps/plan-journal.ts';
 import { pathExists } from '../../system/permission.ts';
 import { REAL_CLOCK } from '../../system/wait.ts';
+import { withoutDownMembers, withPresentMembers } from './absent-members.ts';
 import { reportAftermath } from './aftermath.ts';
 import type { FoundUpgrade, Standing } from './find-upgrade.ts';
 import { forecastUpgrade } from './forecast-upgrade.ts';
@@ -78,17 +80,21 @@ export type UpgradeEnd = { readonly report: UpgradeReport } &
 
 /** Finds the means of a run. It only reads. */
 export async function prepareUpgrade(request: UpgradeRequest, options: RestartOptions): Promise<PreparedUpgrade> {
-  const { plan, list, records } = request;
+  const { plan: found, list, records } = request;
   const healthyAtMs = findTrouble(list) === null ? REAL_CLOCK.nowMs() : undefined;
-  const inherited = request.inherit(records, request.events).map((each) => ({ ...each, planId: plan.planId, at: '' }));
+  const inherited = request.inherit(records, request.events).map((each) => ({ ...each, planId: found.planId, at: '' }));
   const events = [...request.events, ...inherited];
-  const means = await openMeans(request, options);
+  const wasRemoved = (id: string) =>
+    withRecordedRemoval(list, id, records.found.member ?? null).removedIds.includes(id);
+  const present = withPresentMembers(found, list, events, wasRemoved);
+  const means = await openMeans({ ...request, plan: present }, options);
+  const plan = withoutDownMembers(present, list, events, (id) => means.hosts?.isOutOfReach(id) === true);
   const shown = upgradeReport(plan, list, events);
   // Servers of Consul that left, or have just joined, have no vote for a moment: that is waited for.
   const voters = Math.max(...[list.members, plan.members].map(votersIn));
   const outage = voters < 3 ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
   const severe = isOver(shown) ? null : (outage ?? request.doubt ?? null);
-  return { ...request, ...options, events, means, shown, severe, healthyAtMs };
+  return { ...request, ...options, plan, events, means, shown, severe, healthyAtMs };
 }
 
 /** A restart command in the plan may install the new version, so it is preferred to the services. */
@@ -179,8 +185,13 @@ export async function carryOutUpgrade(
   const error = await resultOrError(underLock(prepared, journal, work));
   const changed = events.slice(earlier).some(({ event }) => !IDLE_EVENTS.includes(event));
   if (!(error instanceof InspectorError)) {
-    const after = await readMembersAtEnd(cluster, REAL_CLOCK);
-    const report = { ...upgradeReport(plan, after ?? list, events), changed, ...found };
+    const after = await readMembersAtEnd(cluster, plan, REAL_CLOCK);
+    const isShort = plan.absent?.some(({ reason }) => reason === 'due') === true;
+    const report = {
+      ...upgradeReport(plan, after ?? list, events, isShort ? 'partial' : undefined),
+      changed,
+      ...found,
+    };
     return {
       kind: 'ended',
       report,

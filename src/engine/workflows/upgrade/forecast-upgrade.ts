@@ -18,7 +18,7 @@ import { listRefusals, preflight } from './preflight.ts';
 import { forecastRollBack } from './roll-back.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { UpgradeRun } from './upgrade-run.ts';
-import { findMissingMember, withoutMembers } from './waits.ts';
+import { findMissingMember, listExcused, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 
@@ -144,7 +144,7 @@ function checkMembers(
 ): Partial<Forecast> {
   // A rebuilt member may get a new id.
   if (plan.rollBack?.rebuilds === true) return {};
-  const failed = listFaulty(plan, journal.events);
+  const failed = listExcused(plan, journal.events);
   const others = { ...plan, members: plan.members.filter(({ id }) => !failed.includes(id)) };
   const missing = findMissingMember(withoutMembers(list, failed), others, connection);
   return { warnings: missing === null ? [] : [`${missing}. No member is stopped until it is a voter again.`] };

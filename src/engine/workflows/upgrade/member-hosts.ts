@@ -1,6 +1,7 @@
 import { type Fact, observed } from '../../cluster/fact.ts';
 import { isAtAddress } from '../../cluster/identify.ts';
 import { findHostToStop } from '../../cluster/may-stop.ts';
+import { mayBeLost } from '../../cluster/view.ts';
 import { RefusedError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { identifyServers, type SeenHost } from '../../operations/observe/probes.ts';
@@ -40,6 +41,12 @@ export class MemberHosts {
   find(id: string): HostServer | null {
     const found = this.locate(id);
     return found.isKnown && found.value !== null ? this.latest(found.value.server) : null;
+  }
+
+  /** Whether the member is on none of the hosts that answer, while there is one that does not. */
+  isOutOfReach(id: string): boolean {
+    const found = this.locate(id);
+    return found.isKnown && found.value === null && this.named.unusable.some(({ error }) => mayBeLost(error));
   }
 
   /**

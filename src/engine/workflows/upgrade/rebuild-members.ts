@@ -17,7 +17,7 @@ import { attemptOf, findFault, listRemaining } from './upgrade-journal.ts';
 import { asPlannedMembers } from './upgrade-plan.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { isTargetVersion } from './version-rules.ts';
-import { withoutMembers } from './waits.ts';
+import { listExcused, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 
@@ -55,7 +55,7 @@ function awaitOthers({ cluster, plan, run }: Upgrade): Promise<MemberList> {
   const read = async (): Promise<MemberList> => {
     const list = asPlannedMembers(plan, await cluster.memberList({ timeoutMs: ASK_MS }));
     const left = listRemaining(plan, list, run.journal.events).map(({ id }) => id);
-    const trouble = findTrouble(withoutMembers(list, left));
+    const trouble = findTrouble(withoutMembers(list, [...left, ...listExcused(plan, run.journal.events)]));
     if (trouble === null) return list;
     run.progress(trouble);
     throw refuseUnsettled(trouble);

@@ -13,11 +13,12 @@ import { type Clock, waitUntil } from '../../system/wait.ts';
 import { hookOf, hooksOf } from './hooks.ts';
 import type { Preparation } from './preparation.ts';
 import { addressesBefore, attemptOf, findUnfinishedMember, listFaulty, type UpgradeEvent } from './upgrade-journal.ts';
+import { isAbsent } from './upgrade-plan.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { findOpenAddresses } from './verify-member.ts';
 import { upgradeRules } from './version-rules.ts';
 import { type Restarting, waitUntilRestarted } from './wait-for-restart.ts';
-import { withoutMembers } from './waits.ts';
+import { listExcused, withoutMembers } from './waits.ts';
 
 const PROBE_MS = 1000;
 const PROBE_EVERY_MS = 10;
@@ -77,7 +78,7 @@ function findLeftDown({ plan, run }: Upgrade, list: MemberList | null) {
   const needed = list?.leader == null ? plan.members.filter(({ id }) => faulty.includes(id)) : [];
   const unfinished = findUnfinishedMember(plan, events);
   return [...(unfinished === undefined || faulty.includes(unfinished.id) ? [] : [unfinished]), ...needed].find(
-    ({ id }) => list === null || memberOf(list, id)?.healthy !== true,
+    ({ id }) => !isAbsent(plan, id) && (list === null || memberOf(list, id)?.healthy !== true),
   );
 }
 
@@ -94,7 +95,7 @@ function wasCutOff(id: string, events: readonly UpgradeEvent[]): boolean {
 function permitFor({ cluster, plan, run }: Upgrade, { id }: LiveMember, list: MemberList): Permit {
   if (Math.max(toleranceOf(list.members).voters, plan.members.filter(({ role }) => role === 'voter').length) < 3)
     return { kind: 'confirmed-outage' };
-  const excused = [id, ...listFaulty(plan, run.journal.events)];
+  const excused = [id, ...listExcused(plan, run.journal.events)];
   return {
     kind: 'spare',
     cluster,
@@ -234,7 +235,9 @@ async function restartAndWait(upgrade: Upgrade, pass: Pass, restarting: Restarti
 
 /** Connects through the other voters. Returns null if their client addresses are unknown or unreachable. */
 async function connectThroughOthers(own: string, list: MemberList, run: UpgradeRun): Promise<LiveCluster | null> {
-  const others = await run.through(list.members.filter(({ id, role }) => id !== own && role === 'voter'));
+  const others = await run.through(
+    list.members.filter(({ id, role, healthy }) => id !== own && role === 'voter' && healthy),
+  );
   const isReached = await others?.probe({ timeoutMs: PROBE_MS }).then(
     () => true,
     () => false,

@@ -17,7 +17,7 @@ import {
   snapshotOf,
   type UpgradeEvent,
 } from './upgrade-journal.ts';
-import { asPlannedMembers, type UpgradePlan } from './upgrade-plan.ts';
+import { asPlannedMembers, isAbsent, type UpgradePlan } from './upgrade-plan.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { isTargetVersion, upgradeRules } from './version-rules.ts';
 
@@ -148,7 +148,9 @@ export async function forecastRollBack(
   if (left.length === 0) return {};
   const obstacles = findOthersDown(back, list, left);
   if (from === to) return { obstacles };
-  const way = await findWay(cluster, back, list, listFaulty(back, events));
+  // The version in which the cluster works is replicated, so the members that are up can tell it.
+  const down = list.members.filter(({ healthy }) => !healthy).map(({ id }) => id);
+  const way = await findWay(cluster, back, list, [...listFaulty(back, events), ...down]);
   if (way.by === 'restore') throw new NoWayBackError(back, way.reason, way.advice);
   if (way.by === 'restart') return { obstacles };
   const leader = left.find(({ isLeader, version }) => isLeader && !isTargetVersion(version ?? from, back));
@@ -164,7 +166,9 @@ function findOthersDown(back: UpgradePlan, list: MemberList, left: readonly Live
   const orInstall = `${advice}. If they do not run in ${back.from}, install ${back.to} on their hosts first`;
   if (list.leader === null)
     return back.rollBack?.rebuilds === true ? [new RefusedError('no-leader', 'there is no leader', orInstall)] : [];
-  const down = list.members.filter(({ id, healthy }) => !healthy && !left.some((each) => each.id === id));
+  const down = list.members.filter(
+    ({ id, healthy }) => !healthy && !isAbsent(back, id) && !left.some((each) => each.id === id),
+  );
   const names = showList(down.map(({ id }) => nameOf(list, id)));
   return down.length === 0
     ? []

@@ -7,14 +7,7 @@ import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/m
 import { compareVersions } from '../../model/version.ts';
 import { Preparation } from './preparation.ts';
 import { awaitRestartCommand, repeatFailedRestart, restartMember } from './restart-member.ts';
-import {
-  attemptOf,
-  isUnfinished,
-  isUpgraded,
-  listFaulty,
-  listRemaining,
-  type UpgradeEvent,
-} from './upgrade-journal.ts';
+import { attemptOf, isUnfinished, isUpgraded, listRemaining, type UpgradeEvent } from './upgrade-journal.ts';
 import { restorePrograms } from './roll-back.ts';
 import { nextSoakMs } from './soak.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
@@ -22,7 +15,7 @@ import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { UpgradedMembers } from './upgraded-members.ts';
 import { verifyMember } from './verify-member.ts';
 import { judgeWayBack } from './version-rules.ts';
-import { pauseUntil, type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
+import { listExcused, pauseUntil, type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 const HAND_OVER_MS = 15_000;
@@ -131,7 +124,7 @@ class Rollout {
     const { events } = run.journal;
     const member = memberOf(list, id);
     const isDone = member !== undefined && isUpgraded(plan, member, events);
-    return isDone || findTrouble(withoutMembers(list, listFaulty(plan, events))) !== null ? null : list;
+    return isDone || findTrouble(withoutMembers(list, listExcused(plan, events))) !== null ? null : list;
   }
 
   /** @throws {DeclinedError} If the operator does not want to give the old version up. */
@@ -187,7 +180,7 @@ class Rollout {
 
 /** Whether a member is known to run in a process that this upgrade has started. */
 function isNew(plan: UpgradePlan, member: LiveMember, events: readonly UpgradeEvent[]): boolean {
-  if (listFaulty(plan, events).includes(member.id)) return false;
+  if (listExcused(plan, events).includes(member.id)) return false;
   const wasStopped = attemptOf(member.id, events).some(({ event }) => event === 'stopped');
   return isUpgraded(plan, member, events) || (plan.from === plan.to && wasStopped);
 }
@@ -207,7 +200,8 @@ async function handOver({ cluster, plan, run }: Upgrade, list: MemberList): Prom
   // Vault forbids a transfer during an upgrade. Its leader hands over by itself when it is stopped.
   if (cluster.choosesLeader === false) return false;
   const [target] = list.members
-    .filter((member) => member.role === 'voter' && !member.isLeader && isUpgraded(plan, member, journal.events))
+    .filter(({ role, healthy, isLeader }) => role === 'voter' && healthy && !isLeader)
+    .filter((member) => isUpgraded(plan, member, journal.events))
     .toSorted((a, b) => (a.lag ?? Infinity) - (b.lag ?? Infinity) || (a.name < b.name ? -1 : 1));
   if (target === undefined) return false;
   progress(`moving the leader to ${nameOf(list, target.id)}`);

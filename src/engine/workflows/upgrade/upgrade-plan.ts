@@ -59,6 +59,15 @@ export const UPGRADE_PLAN = z.object({
   only: z.array(z.string()).exactOptional(),
   /** Set if this plan takes another one back. `prepared` are the members that have its version installed, but not started. */
   rollBack: z.object({ planId: z.string(), rebuilds: z.boolean(), prepared: z.array(z.string()) }).exactOptional(),
+  /**
+   * The members that a rollback goes on without. Each run finds them anew.
+   * - `removed`: it is no member any more.
+   * - `down`: it is down, and there is nothing to take back.
+   * - `due`: it still has to be taken back, and its host does not answer.
+   */
+  absent: z
+    .array(z.object({ id: z.string(), name: z.string(), reason: z.enum(['removed', 'down', 'due']) }))
+    .exactOptional(),
   wayBack: z.string(),
   snapshot: UPGRADE_SNAPSHOT.nullable().default(null),
   /** Rules that the operator overrode. */
@@ -68,6 +77,10 @@ export const UPGRADE_PLAN = z.object({
 });
 
 export type UpgradePlan = z.output<typeof UPGRADE_PLAN>;
+
+export function isAbsent({ absent = [] }: UpgradePlan, id: string): boolean {
+  return absent.some((each) => each.id === id);
+}
 
 /** A plan that was made with hosts, of the flags or of a profile, stores no endpoints. */
 export function isPlannedOnHosts({ connection }: UpgradePlan): boolean {

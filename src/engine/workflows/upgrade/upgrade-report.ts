@@ -1,6 +1,7 @@
 import { type MemberList, memberOf, nameOf, toleranceOf } from '../../live/member-list.ts';
 import type { ForecastReport } from '../../operations/steps/forecasts.ts';
 import type { StoppedServer } from '../../operations/restart/stopped-servers.ts';
+import { listAbsent } from './absent-members.ts';
 import { isAllWell } from './waits.ts';
 import {
   attemptOf,
@@ -29,6 +30,8 @@ export interface UpgradedMember {
   readonly isUnverified?: true;
   /** Set if it has gone wrong after its restart, and is restarted again before any other member. */
   readonly fault?: NonNullable<UpgradeEvent['cause']>;
+  /** Set if it is down, and a rollback goes on without it. */
+  readonly isLeftOut?: true;
   /** Whether it is restarted next. */
   readonly isNext: boolean;
   /** False if it left the cluster or was removed after the plan was made. */
@@ -74,13 +77,15 @@ export function upgradeReport(
     const member = list.members.find(({ id }) => id === planned.id);
     const ended = restartRecord(planned.id, events);
     const fault = findFault(planned.id, events)?.cause;
+    const absence = listAbsent(plan, list).find(({ id }) => id === planned.id)?.reason;
     return {
       name: member === undefined ? planned.name : nameOf(list, member.id),
       from: planned.version,
       to: plan.to,
       version: member?.version ?? null,
       gapMs: ended?.gapMs ?? null,
-      isDone: hasVersion(planned.id) && !isInTurn(planned.id),
+      isDone: absence === undefined ? hasVersion(planned.id) && !isInTurn(planned.id) : absence !== 'due',
+      ...(absence !== undefined && { isLeftOut: true }),
       ...(fault !== undefined && { fault }),
       ...(ended !== undefined && ended.isObserved !== true && { isUnverified: true }),
       isNext: planned.id === next?.id,
@@ -92,7 +97,7 @@ export function upgradeReport(
   const gaps = members.flatMap(({ gapMs }) => gapMs ?? []);
   const isBegun = events.some(({ event }) => event === 'restart');
   const isAborted = events.findLast(({ event }) => event === 'aborted' || event === 'run')?.event === 'aborted';
-  const isVerified = members.every(({ isUnverified }) => isUnverified !== true) && isAllWell(list);
+  const isVerified = members.every(({ isUnverified }) => isUnverified !== true) && isAllWell(list, plan);
   const end = isVerified ? 'done' : 'unverified';
   const finishedAt = done === members.length ? events.findLast(({ event }) => event === 'upgraded')?.at : undefined;
   const snapshot = snapshotOf(plan, events);

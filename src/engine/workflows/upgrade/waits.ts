@@ -3,7 +3,7 @@ import { RefusedError, UnreachableError, CheckFailedError, UsageError } from '..
 import type { LiveCluster, KvAccess } from '../../live/cluster.ts';
 import { productNamed } from '../../products/index.ts';
 import { type MemberList, memberOf, type LiveMember, nameOf } from '../../live/member-list.ts';
-import { type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
+import { isAbsent, type UpgradePlan, sortedVersions } from './upgrade-plan.ts';
 import { listFaulty, type UpgradeEvent } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import type { UpgradedMembers } from './upgraded-members.ts';
@@ -56,7 +56,7 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
   const { after = 'restart', repair, upgraded, watchMs = 0, subject, confirms, onEarlyEnd } = options;
   const rules = upgradeRules(plan.kind);
   const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
-  const excused = listFaulty(plan, run.journal.events).filter((id) => id !== subject);
+  const excused = listExcused(plan, run.journal.events).filter((id) => id !== subject);
   const others = { ...plan, members: plan.members.filter(({ id }) => !excused.includes(id)) };
   const watchedUntil = run.nowMs() + watchMs;
   let since = Math.max(options.healthyAtMs ?? run.nowMs(), run.nowMs() - UNWATCHED_MS);
@@ -120,6 +120,11 @@ function describeWatch(leftMs: number): string {
   return `checking that all members stay healthy${leftMs > 1000 ? `, for another ${showDuration(Math.round(leftMs / 1000) * 1000)}` : ''}`;
 }
 
+/** The members that need not be healthy before a stop: the faulty ones, and those that a rollback goes on without. */
+export function listExcused(plan: UpgradePlan, events: readonly UpgradeEvent[]): string[] {
+  return [...listFaulty(plan, events), ...(plan.absent ?? []).map(({ id }) => id)];
+}
+
 export function withoutMembers(list: MemberList, ids: readonly string[]): MemberList {
   return { ...list, members: list.members.filter(({ id }) => !ids.includes(id)) };
 }
@@ -141,19 +146,24 @@ export function readMembersAtStart(
 }
 
 /** Reads the member list at the end of a run, giving the last member a moment to answer. Returns null if none answers. */
-export async function readMembersAtEnd(cluster: LiveCluster, clock: Clock): Promise<MemberList | null> {
+export async function readMembersAtEnd(
+  cluster: LiveCluster,
+  plan: UpgradePlan,
+  clock: Clock,
+): Promise<MemberList | null> {
   let list: MemberList | null = null;
   const isHealthy = async (): Promise<boolean> => {
     list = await cluster.memberList({ timeoutMs: LIST_MS }).catch(() => null);
-    return list !== null && isAllWell(list);
+    return list !== null && isAllWell(list, plan);
   };
   await waitUntil(isHealthy, { timeoutMs: LIST_MS, clock });
   return list;
 }
 
-/** Whether every member is healthy and every named endpoint could be read. */
-export function isAllWell({ members, unreadEndpoints }: MemberList): boolean {
-  return members.every(({ healthy }) => healthy) && unreadEndpoints === undefined;
+/** Whether every member that the plan needs is healthy, and every named endpoint but those of the others could be read. */
+export function isAllWell({ members, unreadEndpoints = [] }: MemberList, plan: UpgradePlan): boolean {
+  const isRead = unreadEndpoints.length <= (plan.absent?.length ?? 0);
+  return isRead && members.every(({ id, healthy }) => healthy || isAbsent(plan, id));
 }
 
 /**

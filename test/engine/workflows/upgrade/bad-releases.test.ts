@@ -1,6 +1,12 @@
 import assert from 'node:assert/strict';
 import type { ClusterKind } from '../../../../src/engine/live/cluster.ts';
-import type { LiveMember } from '../../../../src/engine/live/member-list.ts';
+import type { LiveMember, MemberList } from '../../../../src/engine/live/member-list.ts';
+import { formatCommand } from '../../../../src/engine/model/command.ts';
+import {
+  describeAbsent,
+  withoutDownMembers,
+  withPresentMembers,
+} from '../../../../src/engine/workflows/upgrade/absent-members.ts';
 import { findReasonToStay } from '../../../../src/engine/operations/members/safe-to-stop.ts';
 import { checkSettings } from '../../../../src/engine/workflows/upgrade/conditions.ts';
 import {
@@ -16,6 +22,9 @@ import { describeUpgrade, findEarlierHistory } from '../../../../src/engine/work
 import { needsSnapshot } from '../../../../src/engine/workflows/upgrade/forecast-upgrade.ts';
 import type { Records } from '../../../../src/engine/operations/change/records.ts';
 import { listExpected } from '../../../../src/engine/workflows/upgrade/verify-member.ts';
+import { upgradeReport } from '../../../../src/engine/workflows/upgrade/upgrade-report.ts';
+import { findMissingMember } from '../../../../src/engine/workflows/upgrade/waits.ts';
+import { listWaysOn } from '../../../../src/engine/workflows/upgrade/ways-on.ts';
 import { FakeCluster, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 
 const [OLD, NEW] = ['1.19.0', '1.21.4'];
@@ -27,9 +36,9 @@ function cluster(changes: Record<string, Partial<LiveMember>> = {}) {
   return listOf(['n1', 'n2', 'n3'].map((id) => member(id, { version: OLD, ...changes[id] })));
 }
 
-function upgrade(kind: ClusterKind = 'vault') {
+function upgrade(kind: ClusterKind = 'vault', list = cluster()) {
   const facts = { createdAt: '', tool: '', snapshot: null, overrides: [], connection: {}, hookRestart: null };
-  return planUpgrade(cluster(), { ...facts, kind, planId: PLAN_ID, to: NEW });
+  return planUpgrade(list, { ...facts, kind, planId: PLAN_ID, to: NEW });
 }
 
 const stamped = (...events: NewEvent[]) =>
@@ -98,6 +107,71 @@ describe('the rollback of an upgrade', () => {
     const one = planRollBack(upgrade(), now, stamped(...upgraded('n2')), true);
     const { obstacles = [] } = await forecastRollBack(new FakeCluster(now), one, now, []);
     assert.match(obstacles[0]?.message ?? '', /^member-down: the rollback needs n3/);
+  });
+});
+
+describe('a rollback without some members', () => {
+  const five = (changes: Record<string, Partial<LiveMember>> = {}, ids = ['n1', 'n2', 'n3', 'n4', 'n5']) =>
+    listOf(ids.map((id) => member(id, { version: OLD, ...changes[id] })));
+  const failed = stamped({ event: 'restart', member: 'n2' }, { event: 'fault', member: 'n2', cause: 'check' });
+
+  /** The rollback after a check has failed on n2, as a run finds it. */
+  function prepare(kind: ClusterKind, now: MemberList, { before = five(), lost = '', removed = '' } = {}) {
+    const back = planRollBack(upgrade(kind, before), now, failed, true);
+    const events = stamped(...findFaults(back, now, failed, []));
+    const present = withPresentMembers(back, now, events, (id) => id === removed);
+    const plan = withoutDownMembers(present, now, events, (id) => id === lost);
+    const absent = plan.absent?.map(({ id, reason }) => `${id} ${reason}`);
+    return { plan, events, absent, left: listRemaining(plan, now, events).map(({ id }) => id) };
+  }
+
+  it('goes on without an untouched member that is down, and says what happens when it returns', async () => {
+    const now = five({ n2: { version: NEW }, n5: DOWN });
+    const { plan, events, absent, left } = prepare('vault', now);
+    assert.deepEqual([absent, left], [['n5 down'], ['n2']]);
+    assert.deepEqual((await forecastRollBack(new FakeCluster(now), plan, now, events)).obstacles, []);
+    assert.match(describeAbsent(plan, now)[0]?.fix ?? '', /If that is 1\.21\.4, run the same command again/);
+    const done = [...events, ...stamped(...upgraded('n2').map((each) => ({ ...each, isObserved: true })))];
+    assert.equal(upgradeReport(plan, five({ n5: DOWN }), done).state, 'done');
+    assert.equal(upgradeReport(plan, five({ n5: { version: NEW } }), done).state, 'partial');
+  });
+
+  it('does not if the majority needs it', () => {
+    assert.deepEqual(prepare('vault', five({ n2: { version: NEW }, n4: DOWN, n5: DOWN })).absent, []);
+    assert.deepEqual(prepare('vault', cluster({ n2: { version: NEW }, n3: DOWN }), { before: cluster() }).absent, []);
+  });
+
+  it('restarts an upgraded member that is down, and stays unfinished if its host does not answer', () => {
+    const now = five({ n2: DOWN });
+    assert.deepEqual(prepare('etcd', now).left, ['n2']);
+    const { plan, events, absent, left } = prepare('etcd', now, { lost: 'n2' });
+    assert.deepEqual([absent, left, upgradeReport(plan, now, events).members[0]?.isDone], [['n2 due'], [], false]);
+  });
+
+  it('follows the members that the cluster has now', () => {
+    const now = five({ n2: { version: NEW } }, ['n1', 'n2', 'n3', 'n4', 'n6']);
+    const { plan, absent } = prepare('etcd', now);
+    assert.deepEqual([absent, findMissingMember(now, plan)], [['n5 removed'], null]);
+    assert.deepEqual(prepare('consul', now).absent, ['n5 down']);
+    assert.deepEqual(prepare('consul', now, { removed: 'n5' }).absent, ['n5 removed']);
+  });
+
+  it('is what doctor advises first after a failed check, and no command goes on without that check', () => {
+    const advise = (isOpen: boolean, list: MemberList, events = failed) => {
+      const { update, ...intent } = describeUpgrade(
+        { ...upgrade('etcd', five()), checkCommands: ['./smoke-test'] },
+        events,
+      );
+      const records = { found: { upgrade: { ...intent, ...update?.(), isOpen } } } as unknown as Records;
+      return listWaysOn(records, list, { host: 'a' })?.map((each) =>
+        formatCommand(each).replace('raft-inspector ', ''),
+      );
+    };
+    const [mixed, back] = [five({ n2: { version: NEW } }), 'upgrade abort --roll-back --host a'];
+    assert.deepEqual(advise(true, mixed), [back, 'upgrade run --check <command> --host a']);
+    assert.deepEqual(advise(false, mixed), [back, `upgrade run --to ${NEW} --check <command> --host a`]);
+    assert.deepEqual(advise(true, mixed, stamped(...upgraded('n2'))), ['upgrade run --check <command> --host a']);
+    assert.equal(advise(false, five()), undefined);
   });
 });
 
