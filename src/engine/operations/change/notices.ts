@@ -4,7 +4,7 @@ import type { LiveCluster } from '../../live/cluster.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import { CHANGE_KINDS, type ChangeKind, type ChangeRecord, REWIND } from '../../model/change-record.ts';
-import { command, type Command, type ConnectionFlags, formatCommand } from '../../model/command.ts';
+import { command, type Command, type ConnectionFlags, formatCommand, placeholder } from '../../model/command.ts';
 import { printable } from '../../model/control-characters.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { showList, showMoment } from '../../model/measure-words.ts';
@@ -105,7 +105,9 @@ function describeUnfinished(record: ChangeRecord, onward: Command | null): Findi
 function continuation(record: ChangeRecord, { places }: Records, connection: ConnectionFlags): Command | null {
   const [first, second, third] = record.args;
   if (record.command === 'upgrade abort') return command('upgrade abort', [], { 'roll-back': true, ...connection });
-  if (record.kind === 'upgrade') return 'plan' in record.files ? command('upgrade run', [], connection) : null;
+  const check = record.files['commands']?.split(',').includes('check') === true ? placeholder('command') : undefined;
+  if (record.kind === 'upgrade')
+    return 'plan' in record.files ? command('upgrade run', [], { check, ...connection }) : null;
   // Without its flags, a rewind would only start the servers again.
   if (record.kind !== 'member' && first === REWIND) return null;
   if (record.kind !== 'member') {

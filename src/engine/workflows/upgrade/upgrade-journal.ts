@@ -4,7 +4,7 @@ import { type LiveMember, type MemberList, memberOf } from '../../live/member-li
 import { hexNameFor } from '../../model/file-names.ts';
 import { readCommandState } from '../../operations/steps/command-once.ts';
 import { readPlanEvents, type PlanEvent, PlanJournal } from '../../operations/steps/plan-journal.ts';
-import { restartOrder, UPGRADE_SNAPSHOT, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
+import { isAbsent, restartOrder, UPGRADE_SNAPSHOT, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
 import { isTargetVersion } from './version-rules.ts';
 
 export const UPGRADE_EVENT = z.object({
@@ -82,7 +82,7 @@ export function listRemaining(plan: UpgradePlan, list: MemberList, events: reado
     .map(({ id, name, role, address }) => ({ ...DOWN, id, name, role, addresses: [address] }));
   const rank = ({ id, healthy }: LiveMember): number => (faulty.includes(id) ? Number(healthy) : 2);
   return [...dropped, ...restartOrder(list)]
-    .filter((member) => !isUpgraded(plan, member, events))
+    .filter((member) => !isUpgraded(plan, member, events) && (member.healthy || !isAbsent(plan, member.id)))
     .toSorted((a, b) => rank(a) - rank(b));
 }
 
