@@ -82,7 +82,7 @@ describe('simulated outages', () => {
   it('stops each kind of bad release, and takes it back', async () => {
     const outcomes = await keepPromises(SEEDS / 3, { job: 'release' });
     const told = outcomes.flatMap(({ trail }) => trail).join('\n');
-    for (const event of [...FLAWS, 'trial-failed', 'killed'])
+    for (const event of [...FLAWS, 'trial-failed', 'killed', 'dies before the rollback'])
       assert.ok(told.includes(event), `no story has "${event}"`);
   });
 

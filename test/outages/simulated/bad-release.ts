@@ -10,6 +10,7 @@ import { FLAWS, type Machine, VERSIONS } from './world.ts';
 
 const CRASH_MS = 12_000;
 const SUPERVISOR_MS = 1000;
+const SETTLE_MS = 60_000;
 const ATTEMPTS = 8;
 
 export class BadRelease {
@@ -47,6 +48,7 @@ export class BadRelease {
     const printed = stopped.next.find((words) => idOf(words) === 'upgrade abort');
     const isBegun = world.machines.some(({ installed }) => installed === this.to);
     demand(printed !== undefined || !isBegun || this.stage.hadUnrest, 'way-back', 'no rollback is printed');
+    if (isBegun && printed !== undefined && (await this.rollBackWithoutHost(printed))) return;
     if (!isBegun || !(await this.rollBack(printed))) return;
     await this.calmDown();
     const left = world.machines.filter(({ version, installed }) => version !== this.old || installed !== this.old);
@@ -72,6 +74,42 @@ export class BadRelease {
       if (chance.chance(0.3)) stage.disturb('clients write', () => world.write(2));
     }
     return ended;
+  }
+
+  /** One host of five dies after the upgrade has stopped. Returns true if its member is removed, which ends the story. */
+  private async rollBackWithoutHost(printed: readonly string[]): Promise<boolean> {
+    const {
+      stage,
+      operators: [operator],
+    } = this;
+    const [{ world }, chance] = [stage, this.chance.split('dead host')];
+    if (world.machines.length < 5 || chance.chance(0.3)) return false;
+    await this.calmDown();
+    if (stage.hadUnrest || world.hasFlawedLed) return false;
+    const dead = chance.pick(world.machines.filter((machine) => machine.leader !== machine));
+    const [isDue, isRemoved] = [dead.installed === this.to, chance.chance(0.4)];
+    stage.disturb(`${dead.name} dies before the rollback`, () => {
+      world.stop(dead);
+      Object.assign(dead, { isOn: false, lock: null, isSupervised: false });
+    });
+    await stage.scheduler.sleep(SETTLE_MS);
+    if (isRemoved) await operator.previewAndExecute(['member', 'remove', dead.name, ...operator.hosts]);
+    const { exit, screen, problem } = await operator.previewAndExecute(printed);
+    const others = world.machines.filter((machine) => machine !== dead);
+    demand(exit === (isDue && !isRemoved ? EXIT.partial : EXIT.ok), 'way-back', `exit ${exit}: ${problem?.message}`);
+    demand(
+      others.every(({ version, leader }) => version === this.old && leader !== null),
+      'way-back',
+      'it is left half done',
+    );
+    demand(
+      new RegExp(`${dead.name} (?:is down|was removed|has to be)`).test(screen()),
+      'way-back',
+      `${dead.name} is not named`,
+    );
+    if (isRemoved) return true;
+    stage.disturb(`${dead.name} boots`, () => world.start(Object.assign(dead, { isOn: true })));
+    return false;
   }
 
   /** Returns false if the tool refuses for a good reason. */
