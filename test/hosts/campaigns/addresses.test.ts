@@ -67,7 +67,8 @@ for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
       const keys = await writeKeys(bed(), 'all', 1);
       await Promise.all(bed().members.map((n) => bed().stopService(n)));
       for (const n of bed().members) await moveDisk(bed(), n, n + 3);
-      const { preview } = await recoverOn(bed(), spares, keys);
+      const { preview, result } = await recoverOn(bed(), spares, keys);
+      assert.match(result.events.find(({ step }) => step === 'start')?.detail ?? '', /\.service is not enabled/);
       assert.match(preview.summary, /addresses that have changed/);
       assert.deepEqual([preview.loss.verdict, preview.oldVoters], ['none', null]);
     });

@@ -110,7 +110,7 @@ async function startMembers(steps: Steps, { hosts, health }: Course): Promise<vo
   const start = ({ host }: HostCourse): Promise<void> =>
     steps.take('start', host, async () => {
       await startServers([host.server], { ...steps.startOptions, ...(isAdrift(host) && { timeoutMs: SETTLE_MS }) });
-      return 'on its own data';
+      return withBootNote('on its own data', host.server);
     });
   const starters = hosts.filter(({ action }) => action === 'start');
   const first = starters.filter(({ startsLast }) => startsLast !== true).map(start);
@@ -125,8 +125,8 @@ async function startMembers(steps: Steps, { hosts, health }: Course): Promise<vo
  * Autopilot adds and promotes servers one at a time by itself, after watching each for 10 to 20 s. Pods spend that time
  * together. Hosts take turns, because a join may edit their settings for the members of that moment.
  */
-function mayJoinBesideOthers({ server: { product, service } }: SurveyedHost): boolean {
-  return product.membership.joinsByItself && service.kind === 'pod';
+function mayJoinBesideOthers({ server: { product, host } }: SurveyedHost): boolean {
+  return product.membership.joinsByItself && host.orchestrator !== undefined;
 }
 
 /** Whether an interrupted run has started this server as a new member. It may be a voter by now. */
@@ -232,12 +232,17 @@ async function isLeftHalfSwapped({ server }: SurveyedHost): Promise<boolean> {
 
 function describeJoin({ server }: SurveyedHost, memberId: string, outcome: RejoinOutcome): string {
   const { unblockedOn, changedFiles } = outcome;
-  const { disabledUnit } = server;
   const parts = [`voter ${memberId}`];
   if (unblockedOn.length > 0) parts.push(`its block was lifted on ${showList(unblockedOn)}`);
   if (changedFiles.length > 0) parts.push(`changed ${showList(changedFiles)}`);
-  if (disabledUnit !== undefined) parts.push(`${disabledUnit} is not enabled, so it does not start after a reboot`);
-  return parts.join('; ');
+  return withBootNote(parts.join('; '), server);
+}
+
+/** Adds to the result of a step that has started a server whether that server would stay down after a reboot. */
+export function withBootNote(detail: string, { disabledUnit }: SurveyedHost['server']): string {
+  return disabledUnit === undefined
+    ? detail
+    : `${detail}; ${disabledUnit} is not enabled, so it does not start after a reboot`;
 }
 
 /** A join without a way to the members would wait for ten minutes, and leave a member half added. */
