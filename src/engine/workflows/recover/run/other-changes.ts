@@ -37,7 +37,7 @@ function describeRetired({ found: { member } }: Records, hosts: Survey['hosts'],
   const isRemoved = (word: string | null): boolean =>
     word !== null && withRecordedRemoval(list, word, member).removedIds.includes(word);
   return hosts
-    .filter((host) => host.server.service.kind !== 'pod' && findMember(list, host) === undefined)
+    .filter((host) => host.server.host.orchestrator === undefined && findMember(list, host) === undefined)
     .filter(({ name, identity }) => [name, identity.name, identity.id].some(isRemoved))
     .map(
       ({ name }) =>

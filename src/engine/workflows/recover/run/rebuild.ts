@@ -35,6 +35,7 @@ import { keepEvidence } from '../../../operations/install/case/keep-evidence.ts'
 import { planText } from '../../../operations/install/plan/plan-file.ts';
 import { type RestoreReport, restoreSnapshot } from '../../../operations/restore/restore.ts';
 import { describeNeeds } from './backup.ts';
+import { withBootNote } from './grow.ts';
 import { behindBlock, blockOldVoters } from './block-voters.ts';
 import type { Course } from './course.ts';
 import { dataOf, disksOf, type HostDisk, partialCopyFor } from './disks.ts';
@@ -134,7 +135,7 @@ async function start(steps: Steps, source: SurveyedHost, { rebuild, plan }: NewD
   try {
     await steps.take('start', source, async () => {
       await startServers([source.server], steps.startOptions);
-      return 'a cluster of one';
+      return withBootNote('a cluster of one', source.server);
     });
   } catch (error) {
     throw await takeBackStart(steps, source, { changeId: rebuild.changeId, plan }, error);
