@@ -155,7 +155,7 @@ function fromObstacle({ obstacle, checks }: HostFindings): Fault | null {
 
 /** What an earlier recovery has left, and the next start may carry out. */
 export function leftoversOf({ checks }: HostFindings): DoctorCheck[] {
-  return checks.filter(({ name, ok }) => name === 'leftovers' && ok !== true);
+  return checks.filter((check) => check.name === 'leftovers' && !isHarmless(check));
 }
 
 /**
@@ -299,7 +299,12 @@ function isOfOtherFile(cause: Cause, checks: readonly DoctorCheck[]): boolean {
 
 function hasPassed(cause: Cause, checks: readonly DoctorCheck[]): boolean {
   const own = checks.filter(({ name }) => CAUSE_OF_CHECK[name] === cause);
-  return PASSING.includes(cause) && own.length > 0 && own.every(({ ok }) => ok === true);
+  return PASSING.includes(cause) && own.length > 0 && own.every(isHarmless);
+}
+
+/** Whether a check has passed, or only informs, as of data that was set aside. */
+function isHarmless({ ok, fix, isUnknown }: DoctorCheck): boolean {
+  return ok ?? (fix === undefined && isUnknown !== true);
 }
 
 function fromState(findings: HostFindings, { isRunning, state }: ServerFacts, list: MemberList | null): Fault | null {

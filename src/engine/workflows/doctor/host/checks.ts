@@ -12,6 +12,7 @@ import { type ExpectedOwner, judgeOwnership, NEEDS_ROOT, summarizeOwnership } fr
 import { judgePorts } from './ports.ts';
 import { judgeFileLimit, judgeResources } from './resources.ts';
 import { judgeMounts, judgeServer, RECHECKED } from './server-checks.ts';
+import { withSetAside } from './set-aside.ts';
 
 /** The result of `doctor host`. */
 export interface HostReport {
@@ -73,13 +74,15 @@ const CHECKS: readonly Check[] = [
 
 export async function runChecks(facts: HostFacts, options: CheckOptions): Promise<HostReport> {
   const { directory, kind, pid } = facts;
-  const [byProduct, disk] = await Promise.all([
+  const [byProduct, disk, setAside] = await Promise.all([
     checkMember(facts.member, facts.data, options.certificate),
     'path' in directory ? directory.logDisk() : null,
+    'path' in directory ? directory.setAside() : [],
   ]);
   const context = { ...options, byProduct, disk };
-  const checks: DoctorCheck[] = [];
-  for (const check of CHECKS) checks.push(...[await check(facts, context)].flat());
+  const results: DoctorCheck[] = [];
+  for (const check of CHECKS) results.push(...[await check(facts, context)].flat());
+  const checks = withSetAside(results, setAside);
   return { state: overallState(checks), dataDir: 'path' in directory ? directory.path : null, kind, pid, checks };
 }
 

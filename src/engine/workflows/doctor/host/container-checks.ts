@@ -14,11 +14,17 @@ import type { ContainerFacts } from './host-facts.ts';
 import { judgeLostFiles } from './lost-files.ts';
 import { checkMember } from './member-checks.ts';
 import { failsToStart, judgeServer, type ServerFacts } from './server-checks.ts';
+import { withSetAside } from './set-aside.ts';
 
 export async function runContainerChecks(found: HostServer, facts: ContainerFacts): Promise<DoctorCheck[]> {
   const usual = await checkServerAndVolume(facts, found.data.dataDir);
   const ofEngine = await checkEngineContainer(found, facts.server);
-  return [...judgeLostFiles(facts.server), ...ofEngine, ...judgeDataGap(found, facts.server), ...usual];
+  return [
+    ...judgeLostFiles(facts.server),
+    ...ofEngine,
+    ...judgeDataGap(found, facts.server),
+    ...withSetAside(usual, facts.setAside ?? []),
+  ];
 }
 
 /** Says why the data was not examined, or is not safe. */

@@ -11,6 +11,7 @@ import { readListeners } from '../../../sites/examine/listeners.ts';
 import { machineOf } from '../../../sites/examine/machine.ts';
 import { listOwners, type OwnerListing } from '../../../sites/examine/owners.ts';
 import { preparePemFiles } from '../../../sites/examine/pem-files.ts';
+import { measureSetAside } from '../../../sites/examine/set-aside.ts';
 import { measureSyncs } from '../../../sites/examine/syncs.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
@@ -97,7 +98,8 @@ export async function gatherContainerFacts(
     isRunning: server.isRunning && !hasEndedOnData(server, data),
     uid: null,
   };
-  return { server, data, member, fileSystem: disk?.facts ?? null };
+  const setAside = (disk && (await unlessFailed(measureSetAside(files)))) ?? [];
+  return { server, data, member, fileSystem: disk?.facts ?? null, setAside };
 }
 
 /** An entry point that starts the server on trial may go on waiting for it, so that the container still runs. */
@@ -158,6 +160,7 @@ async function readDirectory(
     deniedUid: isNewVolume ? deniedUid : null,
     listing,
     logDisk: () => findLogDisk(files, listing, profile),
+    setAside: async () => (await unlessFailed(measureSetAside(files))) ?? [],
   };
   return { directory, data: read.data, profile };
 }

@@ -6,6 +6,7 @@ import type { FileSystemFacts } from '../../../sites/examine/file-system.ts';
 import type { Listener } from '../../../sites/examine/listeners.ts';
 import type { OwnerListing } from '../../../sites/examine/owners.ts';
 import type { FileLimit, ResourceFacts } from '../../../sites/examine/resources.ts';
+import type { SetAside } from '../../../sites/examine/set-aside.ts';
 import type { SyncTimes } from '../../../sites/examine/syncs.ts';
 import type { Member, MemberData } from './member-checks.ts';
 import type { ServerFacts } from './server-checks.ts';
@@ -41,6 +42,7 @@ export interface ContainerFacts extends Pick<HostFacts, 'server' | 'data'> {
   readonly member: Member | null;
   /** Null if its volume was not read. */
   readonly fileSystem: FileSystemFacts | null;
+  readonly setAside?: readonly SetAside[];
 }
 
 export interface DirectoryFacts {
@@ -58,6 +60,7 @@ export interface DirectoryFacts {
   readonly listing: OwnerListing;
   /** The disk that holds the log, which may differ from that of the data directory. Null if there is no directory. */
   logDisk(): Promise<LogDisk | null>;
+  setAside(): Promise<readonly SetAside[]>;
 }
 
 export interface LogDisk {

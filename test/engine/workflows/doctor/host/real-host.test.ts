@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
@@ -50,6 +51,21 @@ describe('doctor host on real files and sockets', () => {
     }
     assert.deepEqual(fs.readdirSync(dataDir, { recursive: true }), before);
     assert.match((await examine({ measures: true }))('fsync').detail, /^99 % of \d+ writes within/);
+  });
+
+  it('names the data that changes have set aside, and not their journals', async () => {
+    const kept = path.join(dataDir, '.raft-inspector');
+    fs.mkdirSync(kept);
+    fs.writeFileSync(path.join(kept, 'steps'), 'block');
+    const named = async () => {
+      const { checks } = await examineHost({ dataDir, measures: false, ask: async () => null, places: [] });
+      return checks.filter(({ detail }) => detail.includes(kept));
+    };
+    assert.deepEqual(await named(), []);
+    fs.writeFileSync(path.join(kept, 'db'), randomBytes(3e6));
+    const [check] = await named();
+    assert.deepEqual([check?.name, check?.ok, check?.fix], ['leftovers', null, undefined]);
+    assert.match(check?.detail ?? '', /set aside is in \S.* \([23](?:\.\d)? MB\)$/);
   });
 
   it('makes the same checks on a host as on this machine', async () => {
