@@ -297,7 +297,7 @@ const BESIDE_GATE: Readonly<Record<string, number>> = {
 
 /** Begins a change, holds its gate, or takes steps that only the holder of one may take. */
 const STEERS =
-  /\bChange\.(?:begin|during)\(|\/change\/(?:change|gate)\.ts'|\bgate[.:]\S|\.gate\b|\b(?:whileLocked|runUpgrade|runMembership|runOnHosts|applyCures|stepDown)\(/;
+  /\bChange\.(?:begin|during)\(|\/change\/(?:change|gate)\.ts'|\bgate[.:]\S|\.gate\b|\b(?:whileLocked|runUpgrade|runMembership|applyCures|stepDown)\(/;
 
 const SWAPS_DATA = /\b(?:setDataAside|installData|undoDataChange|finishInterruptedChange|applyOnHost)\(/;
 
@@ -403,6 +403,18 @@ describe('architecture', () => {
       wrong.map(({ file }) => file),
       [],
       'use host.abilities or sites/inside-server.ts',
+    );
+  });
+
+  it('asks a service for what it can do, and not whether it is a pod or a container', () => {
+    const asks = /\.kind [!=]== '(?:pod|container)'/;
+    const wrong = all.filter(
+      ({ file, text }) => !/^engine\/(?:sites|workflows\/drill)\//.test(file) && asks.test(text),
+    );
+    assert.deepEqual(
+      wrong.map(({ file }) => file),
+      [],
+      'use host.abilities or host.orchestrator',
     );
   });
 

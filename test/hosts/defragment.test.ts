@@ -23,6 +23,7 @@ describe('doctor --execute on etcd hosts with small disks', function () {
     await resize(12e6);
     const seen = await bed().cli(['doctor', ...hosts]);
     assert.match(seen.stdout, /FAIL +defragment-room +the disk of etcd-2 has/);
+    assert.match(seen.stdout, /FAIL +disks +the disk is nearly full on etcd-2/);
     assert.doesNotMatch(seen.stdout + seen.stderr, /--execute/);
     const short = await bed().cli(['doctor', ...hosts, '--execute']);
     assert.match(short.stderr, /REFUSED +no-space: the disk of etcd-2 has .* free, and the copy .* needs up to/);

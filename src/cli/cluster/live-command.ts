@@ -3,6 +3,8 @@ import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { NoClusterError, UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
+import { unlessFailed } from '../../engine/live/failures.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
 import { keepToEndpoints } from '../../engine/live/point-client.ts';
 import { manner, showWarning } from '../frame/output-options.ts';
 import { clientEnvironment, checkEndpoint, isNamedIn, withPlainScheme } from './client-environment.ts';
@@ -28,6 +30,8 @@ import { orElse } from '../../engine/system/or-else.ts';
 
 export { liveFlags, type LiveFlagValues };
 
+const LIST_MS = 2000;
+
 /** An open cluster, and how it was named on the command line. */
 export interface OpenedCluster extends ConnectedCluster {
   /** Like `through`, for reading. It does not even follow a redirect to the leader. */
@@ -39,6 +43,8 @@ export interface OpenedCluster extends ConnectedCluster {
   /** Set if `endpoints` cannot be connected to directly. */
   readonly route: Connection['route'];
   readonly hosts: ClusterHosts | null;
+  /** Warns of the members that are on none of the named hosts. Without a list, it asks for one, and does not wait long. */
+  readonly compareHosts: (list?: MemberList) => Promise<void>;
   /** Closes the cluster and the connections to the hosts. */
   readonly close: () => Promise<void>;
 }
@@ -81,6 +87,7 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         : [first.product.name, await hosts.access.connection(hosts.servers)];
     const product = productNamed(kind);
     const cluster = await (hosts === null ? product.connect(connection) : hosts.access.open(hosts.servers));
+    const warn = manner().quiet ? undefined : showWarning;
     return {
       cluster,
       endpoints: connection.endpoints,
@@ -102,7 +109,14 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         return askEndpoint(product, connection, endpoint, timeoutMs);
       },
       reached: connection,
-      warn: manner().quiet ? undefined : showWarning,
+      warn,
+      compareHosts: async (given) => {
+        if (opened === null || hosts === null || warn === undefined) return;
+        const { warnOfUnnamed } = await import('../../engine/operations/observe/unnamed-members.ts');
+        const list = given ?? (await unlessFailed(cluster.memberList({ timeoutMs: LIST_MS })));
+        const text = list && (await warnOfUnnamed(list, hosts));
+        if (text !== null) warn(text);
+      },
       close: () => cluster.close().finally(() => opened?.close()),
     };
   } catch (error) {

@@ -35,6 +35,7 @@ import { hang } from '../render/screen.ts';
 import type { MemberChangeOnHosts } from '../../engine/workflows/membership/on-hosts.ts';
 import {
   hostChangeLines,
+  listAdviceLines,
   retireAdviceLines,
   retiringLines,
   showInstruction,
@@ -107,6 +108,7 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       const options = { join, overrides, isPreview: !flags.execute, namesHosts: namesHosts(flags), from: flags.from };
       const found = await planChange(opened, use, options);
       const [{ list, plan }, { isLab, connection }] = [found, opened];
+      await opened.compareHosts(list);
       const [{ clusterId }, { severe }] = [list, plan];
       const execute = executeFlags(clusterId, severe !== null && !isLab);
       const again = withFlags(use.command, { override: flags.override, ...connection, ...execute });
@@ -239,6 +241,13 @@ function buildAnswer(
       }
       if (retiring !== null) yield* retiringLines(retiring, retired, style);
       else if (!opened.isLab && onHosts?.isInPlace !== true) yield* retireAdviceLines(plan, product, style);
+      if (
+        state === 'done' &&
+        !opened.isLab &&
+        onHosts?.isInPlace !== true &&
+        opened.connection.statefulset === undefined
+      )
+        yield* listAdviceLines(plan, style);
       if (start !== null && !hasStarted) yield* startAdviceLines(start, product, style);
     },
   };

@@ -42,6 +42,12 @@ export async function openWatchedCluster(flags: Flags, expected: Product | undef
     const { hosts, endpoints } = opened;
     const absentMembers = hosts === null ? 0 : hosts.hosts.length - endpoints.length;
     const status = await openStatusReader(product, { ...connection, absentMembers });
+    // The shipper does not wait for this, because it may be looking for a new leader.
+    if (hosts !== null)
+      cluster
+        .memberList({ timeoutMs: STATUS_MS })
+        .then(opened.compareHosts)
+        .catch(() => undefined);
     return {
       ...status,
       ...toBackedUpCluster(

@@ -13,11 +13,15 @@ import { counted } from '../../engine/model/measure-words.ts';
 
 /** The screen of `doctor` up to its hosts: the diagnosis, the checks with the failed ones first, and the steps. */
 export function* doctorLines(report: DoctorReport, next: readonly Command[], style: Style): Lines {
-  const { diagnosis, hosts = [] } = report;
+  const { diagnosis, hosts = [], unexamined = [] } = report;
   const failed = hosts.flatMap(({ checks }) => checks.filter(({ ok }) => ok === false));
   const word =
     diagnosis !== null ? 'UNHEALTHY' : report.state === 'well' && failed.length > 0 ? 'WARNING' : healthWord(report);
-  const summary = verdict(report.checks) + (failed.length === 0 ? '' : `; ${failed.length} failed on the hosts`);
+  const summary = [
+    verdict(report.checks),
+    ...(failed.length === 0 ? [] : [`${failed.length} failed on the hosts`]),
+    ...(unexamined.length === 0 ? [] : [`${counted(unexamined.length, 'member')} not examined`]),
+  ].join('; ');
   yield* head(style, word, summary, `${report.fork ?? report.kind}  cluster ${report.clusterId}`);
   yield* diagnosisLines(diagnosis, next, style);
   if (report.endpoints !== undefined) yield* endpointLines(report.endpoints, style);

@@ -30,6 +30,17 @@ export function showInstruction({ text, command }: Required<ManualStep>): void {
 
 const LISTS = 'Take it out of your profiles, and of the hosts that snapshot follow is given.';
 
+/** No change updates the lists of hosts that the operator keeps. */
+export function* listAdviceLines({ members }: MembershipPlan, style: Style): Lines {
+  const joining = members.find(({ sign }) => sign === '+');
+  if (joining === undefined) return;
+  yield* hang(
+    style,
+    '  ',
+    `Add the host of ${joining.name} to your profiles, and to the hosts that snapshot follow is given.`,
+  );
+}
+
 /** What the operator does on the host of a member that is removed. */
 export function* retireAdviceLines({ members }: MembershipPlan, product: Product, style: Style): Lines {
   const leaving = members.find(({ sign }) => sign === '-');
@@ -73,6 +84,9 @@ export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutco
       ...(keptIn === null ? [] : [`Its earlier data is kept in ${keptIn}.`]),
       ...(unblockedOn.length === 0 ? [] : [`Its block as an old voter was lifted on ${showList(unblockedOn)}.`]),
       ...changedFiles.map((file) => `${file} was changed, and the host keeps a copy.`),
+      ...(server.disabledUnit === undefined
+        ? []
+        : [`${server.disabledUnit} is not enabled, so it does not start after a reboot.`]),
     ];
     return yield* manualLines(`On ${host.name}:`, done, style);
   }

@@ -18,6 +18,7 @@ import { withChanges } from '../../cli/cluster/changes.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import type { OtherChanges } from '../../engine/operations/change/notices.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
 import {
   buildReport,
   type DoctorReport,
@@ -40,7 +41,7 @@ import {
 } from '../../engine/model/command.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { findChanges } from '../../engine/operations/change/connected-cluster.ts';
+import { findChanges, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
 import { cureCluster } from '../../engine/workflows/doctor/cluster/cure-cluster.ts';
 
 const TIMEOUT_MS = 5000;
@@ -67,7 +68,7 @@ last) once 70% of the quota is used. If that is not enough, it compacts the hist
 alarm. It begins only if each disk has room for a copy of the database, which it sees only with hosts. It clears a
 corruption alarm only if its member was removed and all voters hold equal data.
 
-Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
+Exits 3 if a check of the cluster fails or a member's disk is nearly full, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
 not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
   static override examples = [
     '--host etcd-1,etcd-2,etcd-3',
@@ -163,7 +164,7 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
         return {
           kind: cluster.kind,
           list: found.list,
-          answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others), verbose), others),
+          answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others, verdict.waysOn), verbose), others),
         };
       await cureCluster(opened, found, {
         timeoutMs: flags['step-timeout'] ?? STEP_MS,
@@ -215,7 +216,15 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     const { cluster, connection } = opened;
     const hosts =
       opened.hosts && (await import('../../engine/workflows/doctor/diagnose/gather.ts')).beginExamination(opened.hosts);
-    const subject = { kind: cluster.kind, connection, hosts, execute: null, overrides: this.globals.override };
+    const readRecords = (list: MemberList | null) => recordsOf(opened, list);
+    const subject = {
+      kind: cluster.kind,
+      connection,
+      hosts,
+      execute: null,
+      overrides: this.globals.override,
+      readRecords,
+    };
     this.progress(0, 0, 'asking the members, twice');
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const examined = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch(async (failure: unknown) => {
@@ -261,10 +270,17 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
 /**
  * A server that a running command has stopped needs no repair. Any unfinished change but a recovery is continued after the
  * repair, because it may need a healthy cluster.
+ * @param ways What the record of the last upgrade advises. It replaces any other command for an upgrade.
  */
-function chooseNext(repairs: readonly Command[], { isRunning, next }: OtherChanges): Command[] {
+function chooseNext(
+  repairs: readonly Command[],
+  { isRunning, next }: OtherChanges,
+  ways: Command[] | null = null,
+): Command[] {
   const recoveries = next.filter((each) => 'id' in each && each.id === 'recover run');
-  const all = isRunning ? [] : [...recoveries, ...repairs, ...next];
+  const isReplaced = (each: Command) => ways !== null && 'id' in each && each.id.startsWith('upgrade ');
+  const others = [...recoveries, ...repairs, ...next].filter((each) => !isReplaced(each));
+  const all = isRunning ? [] : [...others, ...(ways ?? [])];
   return [...new Map(all.map((each) => [formatCommand(each), each])).values()];
 }
 

@@ -22,11 +22,12 @@ no leader.`;
 
   protected async execute(): Promise<Answer<LeaderView>> {
     const { flags } = await this.parse(LeaderShow);
-    return readCluster(flags, async ({ cluster, connection }) => {
+    return readCluster(flags, async ({ cluster, connection, compareHosts }) => {
       const view = await repeatAfterStall(this.globals.timeout ?? TIMEOUT_MS, (call) => cluster.leader(call), {
         isMissed: ({ leader }) => leader === null,
       });
       const { leader } = view;
+      if (leader !== null) await compareHosts();
       return {
         data: view,
         exits: leader === null ? [EXIT.unreachable] : [],

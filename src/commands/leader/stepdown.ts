@@ -63,6 +63,7 @@ transfer-target if it is down or not a voter, and no-leader.`;
     return withCluster(flags, async (opened) => {
       const { cluster, isLab, connection } = opened;
       const list = await listAfterElection(cluster, { timeoutMs });
+      await opened.compareHosts(list);
       if (flags.to !== undefined && cluster.choosesLeader === false)
         throw new RefusedError(
           'transfer-target',

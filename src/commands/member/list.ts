@@ -87,6 +87,7 @@ not be read.`;
         const { nextWithoutList } = await loadNextSteps();
         throw withEndpoints(describeOutage(look.error, rows), rows, nextWithoutList(rows, naming));
       }
+      await opened.compareHosts(list);
       const isShown = isWorthShowing(look);
       const isCounted = flags.format === 'prom' && list.machine === 'registry' && list.leader !== null;
       const registry = isCounted ? await cluster.registryCounts?.({ timeoutMs: timeoutMs / 2 }) : null;

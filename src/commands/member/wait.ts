@@ -52,6 +52,7 @@ the member may be named by its host.`;
         ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
         : args.id;
       const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_CLOCK });
+      await opened.compareHosts(list);
       const name = productNamed(cluster.kind).membership.assignsIds ? nameOf(list, member.id) : member.id;
       return {
         data: { member, waitedMs },
@@ -87,6 +88,8 @@ the member may be named by its host.`;
       findChanges: (now) => findRunningChange(opened, now),
       progress: (text) => this.progress(0, 0, text),
     });
+    this.clearProgress();
+    await opened.compareHosts(list);
     return {
       data: { member, waitedMs },
       screen: (style) => [

@@ -41,7 +41,8 @@ upgraded. The command shows which version each member runs, and whether you can 
 
 With --roll-back, the members return to the old version, beginning with the one that has failed. The hooks of the upgrade
 are called with that version. On another machine, give them again. Without a hook, install the old version first. After a
-rolling restart, put the old settings back first.
+rolling restart, put the old settings back first. Members that are down or removed are left out and named, as long as the
+majority can do without them. If one of those still has to be taken back, the command exits 8.
 
 Consul, Nomad and Vault do not support a downgrade, so the upgraded members are rebuilt from a leader of the old version,
 and their data is set aside. If only a snapshot can bring the old version back, the command refuses (no-way-back), and
@@ -62,6 +63,7 @@ prints the restore.`;
     return withUpgrade(args.plan, flags, async (found, opened, records) => {
       const list = await opened.cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(found.plan, list, opened.cluster);
+      await opened.compareHosts(list);
       refuseOldUpgrade(found.plan, upgradeReport(found.plan, list, readEvents(found, records)));
       const seen = { opened, list, records };
       if (flags['roll-back']) return this.rollBack(found, seen, flags);

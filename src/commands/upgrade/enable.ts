@@ -39,6 +39,7 @@ old-member if a member does not support the new features.`;
     return withCluster(flags, async (opened) => {
       const { cluster, isLab, connection } = opened;
       const version = await versionInUse(cluster, timeoutMs, REAL_CLOCK);
+      await opened.compareHosts();
       const raising = cluster.raising?.();
       const level = (await raising?.level({ timeoutMs })) ?? null;
       const answer = (state: UpgradeEnableReport['state'], text: string): Answer<Executed<UpgradeEnableReport>> => ({

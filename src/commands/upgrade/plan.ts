@@ -74,6 +74,7 @@ release that is newer than this tool. If an endpoint could not be read, the plan
       const { cluster, connection, hosts } = opened;
       const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
       const list = await confirmFollowers(cluster, await listAfterElection(cluster, { timeoutMs }));
+      await opened.compareHosts(list);
       const to = wantedVersion(list, asked);
       const records = await recordsOf(opened, list);
       const request = planRequest(opened, flags, { overrides, tool: this.config.version, timeoutMs });

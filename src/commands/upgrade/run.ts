@@ -95,9 +95,11 @@ fewer than three voters, every restart is an outage, so you must confirm with th
       warn: showWarning,
     });
     if (flags.to === undefined)
-      return withUpgrade(args.plan, flags, async (found, opened, records) =>
-        this.follow(await continueUpgrade(found, opened, records, optionsFor(opened)), flags),
-      );
+      return withUpgrade(args.plan, flags, async (found, opened, records) => {
+        const request = await continueUpgrade(found, opened, records, optionsFor(opened));
+        await opened.compareHosts(request.list);
+        return this.follow(request, flags);
+      });
     const to = parseTo(flags.to);
     return withCluster(flags, async (opened) => {
       const chosen = await chooseUpgrade(to, opened, optionsFor(opened)).catch((error: unknown) => {
@@ -105,6 +107,7 @@ fewer than three voters, every restart is an outage, so you must confirm with th
         offerOverrides([error], withFlags(this.repeat(undefined, flags), { execute, confirm, members }), overrides);
         throw error;
       });
+      await opened.compareHosts(chosen.list);
       return 'plan' in chosen ? this.follow(chosen, flags) : alreadyAnswer(chosen, flags.execute);
     });
   }

@@ -28,6 +28,7 @@ be verified.`;
       const { plan } = found;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
       refuseOtherCluster(plan, list, cluster);
+      await opened.compareHosts(list);
       const report = upgradeReport(plan, list, readEvents(found, records, found.isNamed));
       const others = await findChanges(opened, list, ({ id }) => id === plan.planId);
       const lacked = Object.fromEntries(

@@ -3,6 +3,7 @@ import type { MembershipChangeReport } from '../../../src/cli/cluster/membership
 import type { MemberList } from '../../../src/engine/live/member-list.ts';
 import type { Envelope } from '../../helpers/cli.ts';
 import { useBed, waitFor } from '../bed/bed.ts';
+import { doctor } from '../troubles/follow-doctor.ts';
 
 for (const product of ['consul', 'etcd'] as const)
   describe(`hosts: a server of ${product} that is taken out`, function () {
@@ -31,6 +32,21 @@ for (const product of ['consul', 'etcd'] as const)
       assert.doesNotMatch(databases, new RegExp(`^${bed().installer.dataDir}/(?:member|raft)/`, 'm'));
     }
 
+    /** The list of the first three hosts lacks the new member, and still has the retired one. */
+    async function assertOldListIsNoticed(): Promise<void> {
+      const { stderr } = await bed().cli(['member', 'list', ...bed().hostFlags()]);
+      assert.match(stderr, new RegExp(`WARNING +1 of 3 members is not examined, .*: ${bed().name(4)}\\.`));
+      await waitFor(
+        'the warnings of doctor',
+        async () => {
+          const { exit, data, next, said } = await doctor(bed());
+          assert.deepEqual([exit.code, data.diagnosis, data.unexamined, next], [0, null, [bed().name(4)], []], said);
+          assert.match(said, new RegExp(`the member on ${bed().name(3)} was removed on purpose`));
+        },
+        90_000,
+      );
+    }
+
     before(async () => {
       await bed().put('key', 'value');
       const { stdout } = await bed().cli(['member', 'list', ...bed().hostFlags(), '--json']);
@@ -41,6 +57,7 @@ for (const product of ['consul', 'etcd'] as const)
       const { data } = await tool(0, 'member', 'replace', bed().name(3), bed().name(4), ...confirmed);
       await assertRetired(3, data);
       await bed().waitHealthy([1, 2, 4]);
+      await assertOldListIsNoticed();
 
       await tool(0, 'member', 'add', bed().name(3), ...confirmed);
       await reboot(3);

@@ -305,6 +305,8 @@ export interface DoctorReport {
   diagnosis: Diagnosis | null;
   /** Present if hosts were examined. */
   hosts?: readonly RemoteHostReport[];
+  /** The members whose hosts were not named. Absent if there is none, or if no host was named. */
+  unexamined?: readonly string[];
   checks: readonly DoctorCheck[];
   /** What each endpoint says about itself. Present if there is no leader, or the endpoints disagree. */
   endpoints?: readonly EndpointRow[];
@@ -315,7 +317,12 @@ export interface DoctorReport {
 export function buildReport(
   kind: string,
   { list, cures, endpoints }: Examination,
-  { diagnosis, hosts, checks }: Required<Pick<DoctorReport, 'diagnosis' | 'hosts' | 'checks'>>,
+  {
+    diagnosis,
+    hosts,
+    checks,
+    unexamined,
+  }: Required<Pick<DoctorReport, 'diagnosis' | 'hosts' | 'checks' | 'unexamined'>>,
   isDone: boolean,
 ): DoctorReport {
   const state = overallState(checks);
@@ -327,6 +334,7 @@ export function buildReport(
     diagnosis,
     checks: [...checks, ...compactionCheck(cures, productNamed(kind).health.compactionAdvice)],
     ...(hosts.length > 0 && { hosts }),
+    ...(unexamined.length > 0 && { unexamined }),
     ...(endpoints && { endpoints }),
     steps: cures.map((cure) => ({
       id:

@@ -8,7 +8,7 @@ import type { Decision } from '../../../cluster/situation/decision.ts';
 import type { ClusterView, HostFacts } from '../../../cluster/view.ts';
 import { awaitProbes, hasReadyPod } from '../../../cluster/workload.ts';
 import { InspectorError, UnreachableError, UnreadableError } from '../../../errors.ts';
-import { HostError } from '../../../sites/host.ts';
+import { type Host, HostError } from '../../../sites/host.ts';
 import { commandOn } from '../../../sites/transports.ts';
 import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import type { LiveMember, MemberList } from '../../../live/member-list.ts';
@@ -56,6 +56,8 @@ interface Placed {
 type Examined = Placed & ExaminedHost;
 
 export interface HostExamination extends Pick<Hosts, 'servers'> {
+  /** All hosts, also those that could not be used. */
+  readonly named: readonly Host[];
   /**
    * @param list The members, which show whose data has to be read.
    * @param failing The endpoints that could not give that list.
@@ -85,6 +87,7 @@ export function beginExamination(hosts: Hosts): HostExamination {
   void Promise.allSettled([observing, ...withoutData]);
   return {
     servers,
+    named: [...servers, ...unusable].map(({ host }) => host),
     async finish(list, failing) {
       const late = new UnreachableError('the hosts were not observed in time', 'Give a longer --timeout');
       const view = await unlessLate(observing, { hosts: [], failures: [late] });
@@ -176,7 +179,10 @@ async function describeHosts(hosts: Hosts, examined: readonly Examined[], list: 
     ...(await Promise.all(examined.map(describe))),
     ...unusable.map((each) => ({
       ...withoutServer(each),
-      member: provenMember(list?.members ?? [], { identity: { id: null, name: each.report.host, address: null } }),
+      member: provenMember(list?.members ?? [], {
+        identity: { id: null, name: each.report.host, address: null },
+        machines: [each.report.host],
+      }),
       obstacle: obstacleOf(each.error),
     })),
   ];

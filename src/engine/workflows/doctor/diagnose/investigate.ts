@@ -8,13 +8,16 @@ import {
   type Command,
   command,
   type ConnectionFlags,
+  formatCommand,
   placeholder,
   type ToolCommand,
   withFlags,
 } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
+import type { Records } from '../../../operations/change/records.ts';
 import { parseHost } from '../../../system/route.ts';
+import { listWaysOn } from '../../upgrade/ways-on.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
 import { isLoopback } from '../cluster/host-commands.ts';
 import { labNeeds, nextOnHosts, nextWithoutList } from '../cluster/next-steps.ts';
@@ -25,6 +28,8 @@ import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type DiagnosisFacts, type Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import type { HostExamination } from './gather.ts';
+import { withFullDisks } from './full-disks.ts';
+import { judgeHostList, SAME_HOSTS, withoutRepairs } from './host-list.ts';
 import { planRescue } from './lost-files.ts';
 import { measureRooms } from './measure-room.ts';
 import { checkOldVoters, withOldVoters } from './old-voters.ts';
@@ -35,6 +40,10 @@ import { findFault } from './server-fault.ts';
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
   readonly hosts: readonly RemoteHostReport[];
+  /** The commands that finish what the last upgrade has left, or null if it has left nothing. */
+  readonly waysOn: Command[] | null;
+  /** The members whose hosts were not named. */
+  readonly unexamined: readonly string[];
   /** The checks of the cluster, corrected by what the hosts show. */
   readonly checks: readonly DoctorCheck[];
   /** Set if the steps of the examination may not be taken. */
@@ -49,28 +58,45 @@ export interface Subject {
   /** The command that takes the steps of the examination. */
   readonly execute: ToolCommand<'doctor'> | null;
   readonly overrides: readonly string[];
+  readonly readRecords: (list: MemberList | null) => Promise<Records>;
 }
 
 /** Adds what the hosts show to what the servers have answered, and makes one diagnosis from both. */
 export async function investigate(seen: Examination | NoListError, subject: Subject): Promise<Investigation> {
   const { hosts, connection } = subject;
   const list = seen instanceof NoListError || seen.list.members.length === 0 ? null : seen.list;
+  const [examined, records] = await Promise.all([hosts?.finish(list, findFailing(seen)), subject.readRecords(list)]);
   const {
-    hostFindings = [],
+    hostFindings: named = [],
     reports = [],
     situation = unknown('no host was named'),
     workload,
     oldVoters = null,
-  } = (await hosts?.finish(list, findFailing(seen))) ?? {};
-  const { found, refusal } = await considerRoom(seen, hostFindings, subject);
+  } = examined ?? {};
+  const rules = findMembershipRules(hosts);
+  const waysOn = list && listWaysOn(records, list, connection);
+  // On a member's own machine, no list of hosts was given.
+  const hostList =
+    list === null || hosts === null || hosts.servers[0]?.host.target === ''
+      ? SAME_HOSTS
+      : judgeHostList({
+          list,
+          hostFindings: named,
+          records: records.found,
+          dropsMembers: rules.learnsNewAddresses,
+          connection,
+        });
+  const hostFindings = named.filter(({ host }) => !hostList.outside.has(host));
+  const { found, refusal } = await considerRoom(withWaysOn(seen, waysOn), hostFindings, subject);
   const execute = refusal?.rule === 'no-space' ? null : subject.execute;
   const voters = listVoters(list, hostFindings);
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
-  const recover = recoverAll(list, hostFindings, subject);
-  const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute });
+  const recover = recoverAll(list, hostFindings, subject, hostFindings.length < named.length && list?.leader != null);
+  const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute, waysOn });
   const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
-  const verdict = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
+  const chosen = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
+  const { checks: ofDisks, ...verdict } = withFullDisks(chosen, hostFindings);
   const isDisputed = ({ host }: HostFindings): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
   const judged = hostFindings.map((each) => ({
@@ -81,21 +107,42 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
     ...verdict,
     hostFindings: judged,
     recover,
-    ...findMembershipRules(hosts),
+    ...rules,
     hasLeader: list?.leader != null,
     recordedVoters: list === null ? voters.length : 0,
   };
   return {
     ...verdict,
     refusal,
-    hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),
+    waysOn,
+    unexamined: hostList.unexamined,
+    hosts: reports.map((each) =>
+      withoutRepairs({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) }, hostList),
+    ),
     checks:
       found instanceof NoListError
         ? []
         : reconcileClusterChecks(
-            [...(rescue?.checks ?? []), ...found.checks, ...ofWorkload, ...checkOldVoters(oldVoters)],
+            [
+              ...(rescue?.checks ?? []),
+              ...found.checks,
+              ...ofWorkload,
+              ...checkOldVoters(oldVoters),
+              ...ofDisks,
+              ...hostList.checks,
+            ],
             diagnosed,
           ),
+  };
+}
+
+/** The usual advice for mixed versions would get past the check that has stopped an upgrade. */
+function withWaysOn(seen: Examination | NoListError, waysOn: readonly Command[] | null): Examination | NoListError {
+  if (seen instanceof NoListError || waysOn === null) return seen;
+  const fix = `An upgrade has left them. Give its commands again: ${waysOn.map(formatCommand).join(', or ')}`;
+  return {
+    ...seen,
+    checks: seen.checks.map((check) => (check.name === 'version' && check.fix ? { ...check, fix } : check)),
   };
 }
 
@@ -117,7 +164,7 @@ function judgeCluster(
   list: MemberList | null,
   hostFindings: readonly HostFindings[],
   recover: ToolCommand<'recover run'>,
-  subject: Subject,
+  subject: Subject & Pick<Investigation, 'waysOn'>,
 ): DiagnosisFacts['cluster'] {
   const { hosts, connection } = subject;
   const cluster =
@@ -155,7 +202,7 @@ function nextInCluster(
   { list, endpoints = [], odd }: Examination,
   hostFindings: readonly HostFindings[],
   recover: ToolCommand<'recover run'>,
-  { kind, connection, hosts, execute }: Subject,
+  { kind, connection, hosts, execute, waysOn }: Subject & Pick<Investigation, 'waysOn'>,
 ): Command[] {
   const naming = { connection, hasHosts: hosts !== null };
   if (execute !== null) return [execute];
@@ -176,11 +223,19 @@ function nextInCluster(
   const next = nextOnHosts(list, kind, naming);
   const versions = [...new Set(list.members.flatMap(({ version }) => version ?? []))].sort(compareVersions);
   const isHalfUpgraded = next.length === 0 && list.leader !== null && versions.length > 1;
-  return isHalfUpgraded ? [command('upgrade run', [], { to: versions.at(-1), ...connection })] : next;
+  return isHalfUpgraded ? (waysOn ?? [command('upgrade run', [], { to: versions.at(-1), ...connection })]) : next;
 }
 
-/** The members whose hosts were not named are added by their addresses. */
-function recoverAll(list: MemberList | null, hostFindings: readonly HostFindings[], { connection, hosts }: Subject) {
+/**
+ * The members whose hosts were not named are added by their addresses.
+ * @param isTrimmed Whether hosts that are no members have been left out. `recover run` would add them again.
+ */
+function recoverAll(
+  list: MemberList | null,
+  hostFindings: readonly HostFindings[],
+  { connection, hosts }: Subject,
+  isTrimmed: boolean,
+) {
   const { lab: _lab, endpoint: _endpoint, ...flags } = connection;
   const servers = hosts?.servers ?? [];
   const isLocal = servers[0]?.host.target === '';
@@ -190,11 +245,22 @@ function recoverAll(list: MemberList | null, hostFindings: readonly HostFindings
   const areUsable = machines.length > 0 && !machines.some((host) => host === '' || isLoopback(host));
   if (isLocal)
     return command('recover run', [], { ...flags, host: areUsable ? machines.join(',') : placeholder('hosts') });
+  const named = hostFindings.map(({ host }) => hosts?.named.find(({ name }) => name === host));
+  const targets = named.flatMap((host) => host?.target ?? []);
+  const byAddress = named.every((host) => host?.abilities.isNamedByAddress === true);
   const isPart =
     areUsable && machines.length > hostFindings.length && hostFindings.every(({ member }) => member !== undefined);
-  if (!isPart || servers.length < hostFindings.length || servers.some(({ host }) => !host.abilities.isNamedByAddress))
-    return command('recover run', [], flags);
-  const named = hostFindings.map(({ member }) => parseHost(member?.addresses[0] ?? ''));
-  const all = [...servers.map(({ host }) => host.target), ...machines.filter((host) => !named.includes(host))];
-  return command('recover run', [], { ...flags, host: all.join(',') });
+  const known = hostFindings.map(({ member }) => parseHost(member?.addresses[0] ?? ''));
+  const others = isPart && byAddress ? machines.filter((host) => !known.includes(host)) : [];
+  if (others.length > 0 || (isTrimmed && byAddress))
+    return command('recover run', [], { ...flags, host: [...targets, ...others].join(',') });
+  const containers = [flags.container ?? []]
+    .flat()
+    .flatMap((names) => (typeof names === 'string' ? names.split(',') : []));
+  const kept = containers.filter((name) => hostFindings.some(({ host }) => host === name));
+  return command(
+    'recover run',
+    [],
+    isTrimmed && kept.length === hostFindings.length ? { ...flags, container: kept.join(',') } : flags,
+  );
 }
