@@ -122,7 +122,9 @@ function withSource<T>(flags: LiveFlagValues, work: (source: SnapshotSource, ope
   const take = async (opened: OpenedCluster): Promise<T> => {
     if (opened.hosts === null) return work(opened.cluster, opened);
     const { withSnapshotSource } = await import('../../engine/operations/snapshot/open-database.ts');
-    return withSnapshotSource(opened.cluster, opened.hosts, (source) => work(source, opened));
+    const saved = await withSnapshotSource(opened.cluster, opened.hosts, (source) => work(source, opened));
+    await opened.compareHosts();
+    return saved;
   };
   return withCluster(flags, take, { looks: true, examinesThisHost: 'if-files-are-lost' });
 }
