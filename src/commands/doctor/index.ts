@@ -68,8 +68,9 @@ last) once 70% of the quota is used. If that is not enough, it compacts the hist
 alarm. It begins only if each disk has room for a copy of the database, which it sees only with hosts. It clears a
 corruption alarm only if its member was removed and all voters hold equal data.
 
-Exits 3 if a check of the cluster fails or a member's disk is nearly full, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
-not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
+Exits 3 if a check of the cluster fails or a member's disk is nearly full, 6 if no member answers, and 11 if no check
+failed but an endpoint or the members' state could not be read. With --log, it exits 3 if a fault is open at the end of
+the log.`;
   static override examples = [
     '--host etcd-1,etcd-2,etcd-3',
     '--statefulset vault/vault',

@@ -16,6 +16,7 @@ import {
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
 import type { Records } from '../../../operations/change/records.ts';
+import type { Host } from '../../../sites/host.ts';
 import { parseHost } from '../../../system/route.ts';
 import { listWaysOn } from '../../upgrade/ways-on.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
@@ -29,7 +30,7 @@ import { diagnose, type DiagnosisFacts, type Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import type { HostExamination } from './gather.ts';
 import { withFullDisks } from './full-disks.ts';
-import { judgeHostList, SAME_HOSTS, withoutRepairs } from './host-list.ts';
+import { type HostList, judgeHostList, SAME_HOSTS, withoutRepairs } from './host-list.ts';
 import { planRescue } from './lost-files.ts';
 import { measureRooms } from './measure-room.ts';
 import { checkOldVoters, withOldVoters } from './old-voters.ts';
@@ -73,25 +74,14 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
     workload,
     oldVoters = null,
   } = examined ?? {};
-  const rules = findMembershipRules(hosts);
   const waysOn = list && listWaysOn(records, list, connection);
-  // On a member's own machine, no list of hosts was given.
-  const hostList =
-    list === null || hosts === null || hosts.servers[0]?.host.target === ''
-      ? SAME_HOSTS
-      : judgeHostList({
-          list,
-          hostFindings: named,
-          records: records.found,
-          dropsMembers: rules.learnsNewAddresses,
-          connection,
-        });
+  const hostList = compareWithMembers(list, named, records, subject);
   const hostFindings = named.filter(({ host }) => !hostList.outside.has(host));
   const { found, refusal } = await considerRoom(withWaysOn(seen, waysOn), hostFindings, subject);
   const execute = refusal?.rule === 'no-space' ? null : subject.execute;
   const voters = listVoters(list, hostFindings);
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
-  const recover = recoverAll(list, hostFindings, subject, hostFindings.length < named.length && list?.leader != null);
+  const recover = recoverAll(list, hostFindings, subject);
   const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute, waysOn });
   const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
@@ -107,7 +97,7 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
     ...verdict,
     hostFindings: judged,
     recover,
-    ...rules,
+    ...findMembershipRules(hosts),
     hasLeader: list?.leader != null,
     recordedVoters: list === null ? voters.length : 0,
   };
@@ -134,6 +124,23 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
             diagnosed,
           ),
   };
+}
+
+/** On a member's own machine, no list of hosts was given. */
+function compareWithMembers(
+  list: MemberList | null,
+  hostFindings: readonly HostFindings[],
+  { found }: Records,
+  { hosts, connection }: Subject,
+): HostList {
+  if (list === null || hosts === null || hosts.servers[0]?.host.target === '') return SAME_HOSTS;
+  return judgeHostList({
+    list,
+    hostFindings,
+    records: found,
+    dropsMembers: findMembershipRules(hosts).learnsNewAddresses,
+    connection,
+  });
 }
 
 /** The usual advice for mixed versions would get past the check that has stopped an upgrade. */
@@ -226,16 +233,8 @@ function nextInCluster(
   return isHalfUpgraded ? (waysOn ?? [command('upgrade run', [], { to: versions.at(-1), ...connection })]) : next;
 }
 
-/**
- * The members whose hosts were not named are added by their addresses.
- * @param isTrimmed Whether hosts that are no members have been left out. `recover run` would add them again.
- */
-function recoverAll(
-  list: MemberList | null,
-  hostFindings: readonly HostFindings[],
-  { connection, hosts }: Subject,
-  isTrimmed: boolean,
-) {
+/** The members whose hosts were not named are added by their addresses. */
+function recoverAll(list: MemberList | null, hostFindings: readonly HostFindings[], { connection, hosts }: Subject) {
   const { lab: _lab, endpoint: _endpoint, ...flags } = connection;
   const servers = hosts?.servers ?? [];
   const isLocal = servers[0]?.host.target === '';
@@ -245,22 +244,28 @@ function recoverAll(
   const areUsable = machines.length > 0 && !machines.some((host) => host === '' || isLoopback(host));
   if (isLocal)
     return command('recover run', [], { ...flags, host: areUsable ? machines.join(',') : placeholder('hosts') });
-  const named = hostFindings.map(({ host }) => hosts?.named.find(({ name }) => name === host));
-  const targets = named.flatMap((host) => host?.target ?? []);
-  const byAddress = named.every((host) => host?.abilities.isNamedByAddress === true);
   const isPart =
     areUsable && machines.length > hostFindings.length && hostFindings.every(({ member }) => member !== undefined);
   const known = hostFindings.map(({ member }) => parseHost(member?.addresses[0] ?? ''));
-  const others = isPart && byAddress ? machines.filter((host) => !known.includes(host)) : [];
-  if (others.length > 0 || (isTrimmed && byAddress))
-    return command('recover run', [], { ...flags, host: [...targets, ...others].join(',') });
-  const containers = [flags.container ?? []]
-    .flat()
-    .flatMap((names) => (typeof names === 'string' ? names.split(',') : []));
-  const kept = containers.filter((name) => hostFindings.some(({ host }) => host === name));
-  return command(
-    'recover run',
-    [],
-    isTrimmed && kept.length === hostFindings.length ? { ...flags, container: kept.join(',') } : flags,
-  );
+  const others = isPart ? machines.filter((host) => !known.includes(host)) : [];
+  const named = hosts?.named ?? [];
+  const kept = hostFindings.flatMap(({ host }) => named.find(({ name }) => name === host) ?? []);
+  // While a cluster serves, the run would only add the hosts again that are no members.
+  const isTrimmed = list?.leader != null && kept.length < named.length;
+  return command('recover run', [], { ...flags, ...nameHosts(kept, others, isTrimmed, flags) });
+}
+
+/** The flag that names these hosts and addresses, or none if the operator's own flags do, or nothing can. */
+function nameHosts(
+  hosts: readonly Host[],
+  addresses: readonly string[],
+  isTrimmed: boolean,
+  { container }: ConnectionFlags,
+) {
+  if (!isTrimmed && addresses.length === 0) return {};
+  if (hosts.every(({ abilities }) => abilities.isNamedByAddress))
+    return { host: [...hosts.map(({ target }) => target), ...addresses].join(',') };
+  const typed = [container ?? []].flat().flatMap((names) => (typeof names === 'string' ? names.split(',') : []));
+  const kept = typed.filter((word) => hosts.some(({ name }) => name === word));
+  return isTrimmed && kept.length === hosts.length ? { container: kept.join(',') } : {};
 }
