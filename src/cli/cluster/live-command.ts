@@ -3,8 +3,10 @@ import type { Answer, LiveAnswer } from '../frame/base-command.ts';
 import { NoClusterError, UsageError } from '../../engine/errors.ts';
 import { CLUSTER_KINDS, DEFAULT_KIND, PREFERRED_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Connection } from '../../engine/live/connection.ts';
+import { unlessFailed } from '../../engine/live/failures.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
 import { keepToEndpoints } from '../../engine/live/point-client.ts';
-import { showWarning } from '../frame/output-options.ts';
+import { manner, showWarning } from '../frame/output-options.ts';
 import { clientEnvironment, checkEndpoint, isNamedIn, withPlainScheme } from './client-environment.ts';
 import {
   buildConnection,
@@ -19,7 +21,7 @@ import {
 } from './live-flags.ts';
 import { withClusterNamed } from './name-cluster.ts';
 import { givenFlags, splitCommas, withJoinedLists } from '../flags/common.ts';
-import type { ConnectionFlags } from '../../engine/model/command.ts';
+import type { ConnectedCluster } from '../../engine/operations/change/connected-cluster.ts';
 import type { EndpointState } from '../../engine/live/endpoint-state.ts';
 import type { Profile } from '../../engine/workflows/profiles/profile.ts';
 import type { FoundServers } from '../../engine/sites/servers/usable-servers.ts';
@@ -28,17 +30,10 @@ import { orElse } from '../../engine/system/or-else.ts';
 
 export { liveFlags, type LiveFlagValues };
 
+const LIST_MS = 2000;
+
 /** An open cluster, and how it was named on the command line. */
-export interface OpenedCluster {
-  readonly cluster: LiveCluster;
-  readonly endpoints: readonly string[];
-  readonly isLab: boolean;
-  /** The flags to repeat in suggested commands. They hold the paths of keys, never the keys. */
-  readonly connection: ConnectionFlags;
-  /** The certificates in use, or null for plain connections. */
-  readonly tls: Connection['tls'];
-  /** Opens the same cluster through these endpoints only. */
-  readonly through: (endpoints: readonly string[]) => Promise<LiveCluster>;
+export interface OpenedCluster extends ConnectedCluster {
   /** Like `through`, for reading. It does not even follow a redirect to the leader. */
   readonly only: (endpoints: readonly string[]) => Promise<LiveCluster>;
   /** Asks one of `endpoints` about itself. */
@@ -47,8 +42,9 @@ export interface OpenedCluster {
   readonly reached: Connection;
   /** Set if `endpoints` cannot be connected to directly. */
   readonly route: Connection['route'];
-  /** Null unless the cluster is reached through hosts. */
   readonly hosts: ClusterHosts | null;
+  /** Warns of the members that are on none of the named hosts. Without a list, it asks for one, and does not wait long. */
+  readonly compareHosts: (list?: MemberList) => Promise<void>;
   /** Closes the cluster and the connections to the hosts. */
   readonly close: () => Promise<void>;
 }
@@ -91,6 +87,7 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         : [first.product.name, await hosts.access.connection(hosts.servers)];
     const product = productNamed(kind);
     const cluster = await (hosts === null ? product.connect(connection) : hosts.access.open(hosts.servers));
+    const warn = manner().quiet ? undefined : showWarning;
     return {
       cluster,
       endpoints: connection.endpoints,
@@ -112,6 +109,14 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
         return askEndpoint(product, connection, endpoint, timeoutMs);
       },
       reached: connection,
+      warn,
+      compareHosts: async (given) => {
+        if (opened === null || hosts === null || warn === undefined) return;
+        const { warnOfUnnamed } = await import('../../engine/operations/observe/unnamed-members.ts');
+        const list = given ?? (await unlessFailed(cluster.memberList({ timeoutMs: LIST_MS })));
+        const text = list && (await warnOfUnnamed(list, hosts));
+        if (text !== null) warn(text);
+      },
       close: () => cluster.close().finally(() => opened?.close()),
     };
   } catch (error) {

@@ -14,23 +14,23 @@ import { withMoreData, withPartialResult } from '../../cli/frame/failure.ts';
 import { manner, showOnStderr } from '../../cli/frame/output-options.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
-import { findChanges, whileLocked, withChanges } from '../../cli/cluster/changes.ts';
+import { withChanges } from '../../cli/cluster/changes.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import type { OtherChanges } from '../../engine/operations/change/notices.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
+import type { MemberList } from '../../engine/live/member-list.ts';
 import {
-  applyCures,
-  examine,
-  type Examination,
-  type DoctorReport,
   buildReport,
+  type DoctorReport,
+  type Examination,
+  examine,
   NoListError,
 } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
 import { hostsOf } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
-import { InspectorError, NoClusterError, RefusedError, UnreachableError, UsageError } from '../../engine/errors.ts';
+import { InspectorError, NoClusterError, UnreachableError, UsageError } from '../../engine/errors.ts';
 import {
   command,
   type Command,
@@ -41,6 +41,8 @@ import {
 } from '../../engine/model/command.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
+import { findChanges, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
+import { cureCluster } from '../../engine/workflows/doctor/cluster/cure-cluster.ts';
 
 const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
@@ -66,8 +68,9 @@ last) once 70% of the quota is used. If that is not enough, it compacts the hist
 alarm. It begins only if each disk has room for a copy of the database, which it sees only with hosts. It clears a
 corruption alarm only if its member was removed and all voters hold equal data.
 
-Exits 3 if a check fails, 6 if no member answers, and 11 if no check failed but an endpoint or the members' state could
-not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
+Exits 3 if a check of the cluster fails or a member's disk is nearly full, 6 if no member answers, and 11 if no check
+failed but an endpoint or the members' state could not be read. With --log, it exits 3 if a fault is open at the end of
+the log.`;
   static override examples = [
     '--host etcd-1,etcd-2,etcd-3',
     '--statefulset vault/vault',
@@ -162,21 +165,14 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
         return {
           kind: cluster.kind,
           list: found.list,
-          answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others), verbose), others),
+          answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others, verdict.waysOn), verbose), others),
         };
-      // Defragmenting replaces the file at the path of the database.
-      await (await import('../../engine/operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
-      await whileLocked(opened, found.list, { command: 'doctor', kind: null, lock: 'optional' }, () => {
-        this.changing(this.executeCommand(found, connection));
-        return applyCures(cluster, found.cures, {
-          timeoutMs: flags['step-timeout'] ?? STEP_MS,
-          pause: REAL_CLOCK.pause,
-          begun: (cure) => this.progress(0, 0, describeCure(cure)),
-        }).catch((error: unknown) => {
-          // A step that has failed may have left something behind, so the cluster has to be examined again.
-          if (!(error instanceof InspectorError) || error instanceof RefusedError) throw error;
-          throw withPartialResult(error, { data: null, next: [command('doctor')] });
-        });
+      await cureCluster(opened, found, {
+        timeoutMs: flags['step-timeout'] ?? STEP_MS,
+        onBegin: () => this.changing(this.executeCommand(found, connection)),
+        begun: (cure) => this.progress(0, 0, describeCure(cure)),
+        // A step that has failed may have left something behind, so the cluster has to be examined again.
+        onFailure: (error) => withPartialResult(error, { data: null, next: [command('doctor')] }),
       });
       const [after, left] = await this.look(opened, false);
       const done = buildReport(cluster.kind, { ...after, cures: found.cures }, left, true);
@@ -221,7 +217,15 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
     const { cluster, connection } = opened;
     const hosts =
       opened.hosts && (await import('../../engine/workflows/doctor/diagnose/gather.ts')).beginExamination(opened.hosts);
-    const subject = { kind: cluster.kind, connection, hosts, execute: null, overrides: this.globals.override };
+    const readRecords = (list: MemberList | null) => recordsOf(opened, list);
+    const subject = {
+      kind: cluster.kind,
+      connection,
+      hosts,
+      execute: null,
+      overrides: this.globals.override,
+      readRecords,
+    };
     this.progress(0, 0, 'asking the members, twice');
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const examined = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch(async (failure: unknown) => {
@@ -267,10 +271,17 @@ not be read. With --log, it exits 3 if a fault is open at the end of the log.`;
 /**
  * A server that a running command has stopped needs no repair. Any unfinished change but a recovery is continued after the
  * repair, because it may need a healthy cluster.
+ * @param ways What the record of the last upgrade advises. It replaces any other command for an upgrade.
  */
-function chooseNext(repairs: readonly Command[], { isRunning, next }: OtherChanges): Command[] {
+function chooseNext(
+  repairs: readonly Command[],
+  { isRunning, next }: OtherChanges,
+  ways: Command[] | null = null,
+): Command[] {
   const recoveries = next.filter((each) => 'id' in each && each.id === 'recover run');
-  const all = isRunning ? [] : [...recoveries, ...repairs, ...next];
+  const isReplaced = (each: Command) => ways !== null && 'id' in each && each.id.startsWith('upgrade ');
+  const others = [...recoveries, ...repairs, ...next].filter((each) => !isReplaced(each));
+  const all = isRunning ? [] : [...others, ...(ways ?? [])];
   return [...new Map(all.map((each) => [formatCommand(each), each])).values()];
 }
 

@@ -1,6 +1,5 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { findChanges, recordsOf } from '../../cli/cluster/changes.ts';
 import { readCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
 import { memberIdArg } from '../../cli/flags/member.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
@@ -13,6 +12,7 @@ import { type LiveMember, type MemberList, memberNamed, nameOf, unknownMember } 
 import { command } from '../../engine/model/command.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
+import { findChanges, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
 
 interface MemberWaitReport {
   member: LiveMember;
@@ -52,6 +52,7 @@ the member may be named by its host.`;
         ? (memberNamed(await cluster.memberList({ timeoutMs }), args.id)?.id ?? args.id)
         : args.id;
       const { list, member, waitedMs } = await waitForMember(cluster, id, { timeoutMs, ...REAL_CLOCK });
+      await opened.compareHosts(list);
       const name = productNamed(cluster.kind).membership.assignsIds ? nameOf(list, member.id) : member.id;
       return {
         data: { member, waitedMs },
@@ -87,6 +88,8 @@ the member may be named by its host.`;
       findChanges: (now) => findRunningChange(opened, now),
       progress: (text) => this.progress(0, 0, text),
     });
+    this.clearProgress();
+    await opened.compareHosts(list);
     return {
       data: { member, waitedMs },
       screen: (style) => [

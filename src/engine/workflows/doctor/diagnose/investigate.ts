@@ -8,13 +8,17 @@ import {
   type Command,
   command,
   type ConnectionFlags,
+  formatCommand,
   placeholder,
   type ToolCommand,
   withFlags,
 } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
 import { compareVersions } from '../../../model/version.ts';
+import type { Records } from '../../../operations/change/records.ts';
+import type { Host } from '../../../sites/host.ts';
 import { parseHost } from '../../../system/route.ts';
+import { listWaysOn } from '../../upgrade/ways-on.ts';
 import { type Examination, NoListError } from '../cluster/examine.ts';
 import { isLoopback } from '../cluster/host-commands.ts';
 import { labNeeds, nextOnHosts, nextWithoutList } from '../cluster/next-steps.ts';
@@ -25,6 +29,8 @@ import { faultInChecks, faultInError } from './cluster-fault.ts';
 import { diagnose, type DiagnosisFacts, type Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import type { HostExamination } from './gather.ts';
+import { withFullDisks } from './full-disks.ts';
+import { type HostList, judgeHostList, SAME_HOSTS, withoutRepairs } from './host-list.ts';
 import { planRescue } from './lost-files.ts';
 import { measureRooms } from './measure-room.ts';
 import { checkOldVoters, withOldVoters } from './old-voters.ts';
@@ -35,6 +41,10 @@ import { findFault } from './server-fault.ts';
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
   readonly hosts: readonly RemoteHostReport[];
+  /** The commands that finish what the last upgrade has left, or null if it has left nothing. */
+  readonly waysOn: Command[] | null;
+  /** The members whose hosts were not named. */
+  readonly unexamined: readonly string[];
   /** The checks of the cluster, corrected by what the hosts show. */
   readonly checks: readonly DoctorCheck[];
   /** Set if the steps of the examination may not be taken. */
@@ -49,28 +59,34 @@ export interface Subject {
   /** The command that takes the steps of the examination. */
   readonly execute: ToolCommand<'doctor'> | null;
   readonly overrides: readonly string[];
+  readonly readRecords: (list: MemberList | null) => Promise<Records>;
 }
 
 /** Adds what the hosts show to what the servers have answered, and makes one diagnosis from both. */
 export async function investigate(seen: Examination | NoListError, subject: Subject): Promise<Investigation> {
   const { hosts, connection } = subject;
   const list = seen instanceof NoListError || seen.list.members.length === 0 ? null : seen.list;
+  const [examined, records] = await Promise.all([hosts?.finish(list, findFailing(seen)), subject.readRecords(list)]);
   const {
-    hostFindings = [],
+    hostFindings: named = [],
     reports = [],
     situation = unknown('no host was named'),
     workload,
     oldVoters = null,
-  } = (await hosts?.finish(list, findFailing(seen))) ?? {};
-  const { found, refusal } = await considerRoom(seen, hostFindings, subject);
+  } = examined ?? {};
+  const waysOn = list && listWaysOn(records, list, connection);
+  const hostList = compareWithMembers(list, named, records, subject);
+  const hostFindings = named.filter(({ host }) => !hostList.outside.has(host));
+  const { found, refusal } = await considerRoom(withWaysOn(seen, waysOn), hostFindings, subject);
   const execute = refusal?.rule === 'no-space' ? null : subject.execute;
   const voters = listVoters(list, hostFindings);
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
   const recover = recoverAll(list, hostFindings, subject);
-  const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute });
+  const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute, waysOn });
   const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
-  const verdict = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
+  const chosen = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
+  const { checks: ofDisks, ...verdict } = withFullDisks(chosen, hostFindings);
   const isDisputed = ({ host }: HostFindings): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
   const judged = hostFindings.map((each) => ({
@@ -88,14 +104,52 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
   return {
     ...verdict,
     refusal,
-    hosts: reports.map((each) => ({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) })),
+    waysOn,
+    unexamined: hostList.unexamined,
+    hosts: reports.map((each) =>
+      withoutRepairs({ ...each, checks: reconcileHostChecks(each.host, each.checks, diagnosed) }, hostList),
+    ),
     checks:
       found instanceof NoListError
         ? []
         : reconcileClusterChecks(
-            [...(rescue?.checks ?? []), ...found.checks, ...ofWorkload, ...checkOldVoters(oldVoters)],
+            [
+              ...(rescue?.checks ?? []),
+              ...found.checks,
+              ...ofWorkload,
+              ...checkOldVoters(oldVoters),
+              ...ofDisks,
+              ...hostList.checks,
+            ],
             diagnosed,
           ),
+  };
+}
+
+/** On a member's own machine, no list of hosts was given. */
+function compareWithMembers(
+  list: MemberList | null,
+  hostFindings: readonly HostFindings[],
+  { found }: Records,
+  { hosts, connection }: Subject,
+): HostList {
+  if (list === null || hosts === null || hosts.servers[0]?.host.target === '') return SAME_HOSTS;
+  return judgeHostList({
+    list,
+    hostFindings,
+    records: found,
+    dropsMembers: findMembershipRules(hosts).learnsNewAddresses,
+    connection,
+  });
+}
+
+/** The usual advice for mixed versions would get past the check that has stopped an upgrade. */
+function withWaysOn(seen: Examination | NoListError, waysOn: readonly Command[] | null): Examination | NoListError {
+  if (seen instanceof NoListError || waysOn === null) return seen;
+  const fix = `An upgrade has left them. Give its commands again: ${waysOn.map(formatCommand).join(', or ')}`;
+  return {
+    ...seen,
+    checks: seen.checks.map((check) => (check.name === 'version' && check.fix ? { ...check, fix } : check)),
   };
 }
 
@@ -117,7 +171,7 @@ function judgeCluster(
   list: MemberList | null,
   hostFindings: readonly HostFindings[],
   recover: ToolCommand<'recover run'>,
-  subject: Subject,
+  subject: Subject & Pick<Investigation, 'waysOn'>,
 ): DiagnosisFacts['cluster'] {
   const { hosts, connection } = subject;
   const cluster =
@@ -155,7 +209,7 @@ function nextInCluster(
   { list, endpoints = [], odd }: Examination,
   hostFindings: readonly HostFindings[],
   recover: ToolCommand<'recover run'>,
-  { kind, connection, hosts, execute }: Subject,
+  { kind, connection, hosts, execute, waysOn }: Subject & Pick<Investigation, 'waysOn'>,
 ): Command[] {
   const naming = { connection, hasHosts: hosts !== null };
   if (execute !== null) return [execute];
@@ -176,7 +230,7 @@ function nextInCluster(
   const next = nextOnHosts(list, kind, naming);
   const versions = [...new Set(list.members.flatMap(({ version }) => version ?? []))].sort(compareVersions);
   const isHalfUpgraded = next.length === 0 && list.leader !== null && versions.length > 1;
-  return isHalfUpgraded ? [command('upgrade run', [], { to: versions.at(-1), ...connection })] : next;
+  return isHalfUpgraded ? (waysOn ?? [command('upgrade run', [], { to: versions.at(-1), ...connection })]) : next;
 }
 
 /** The members whose hosts were not named are added by their addresses. */
@@ -192,9 +246,26 @@ function recoverAll(list: MemberList | null, hostFindings: readonly HostFindings
     return command('recover run', [], { ...flags, host: areUsable ? machines.join(',') : placeholder('hosts') });
   const isPart =
     areUsable && machines.length > hostFindings.length && hostFindings.every(({ member }) => member !== undefined);
-  if (!isPart || servers.length < hostFindings.length || servers.some(({ host }) => !host.abilities.isNamedByAddress))
-    return command('recover run', [], flags);
-  const named = hostFindings.map(({ member }) => parseHost(member?.addresses[0] ?? ''));
-  const all = [...servers.map(({ host }) => host.target), ...machines.filter((host) => !named.includes(host))];
-  return command('recover run', [], { ...flags, host: all.join(',') });
+  const known = hostFindings.map(({ member }) => parseHost(member?.addresses[0] ?? ''));
+  const others = isPart ? machines.filter((host) => !known.includes(host)) : [];
+  const named = hosts?.named ?? [];
+  const kept = hostFindings.flatMap(({ host }) => named.find(({ name }) => name === host) ?? []);
+  // While a cluster serves, the run would only add the hosts again that are no members.
+  const isTrimmed = list?.leader != null && kept.length < named.length;
+  return command('recover run', [], { ...flags, ...nameHosts(kept, others, isTrimmed, flags) });
+}
+
+/** The flag that names these hosts and addresses, or none if the operator's own flags do, or nothing can. */
+function nameHosts(
+  hosts: readonly Host[],
+  addresses: readonly string[],
+  isTrimmed: boolean,
+  { container }: ConnectionFlags,
+) {
+  if (!isTrimmed && addresses.length === 0) return {};
+  if (hosts.every(({ abilities }) => abilities.isNamedByAddress))
+    return { host: [...hosts.map(({ target }) => target), ...addresses].join(',') };
+  const typed = [container ?? []].flat().flatMap((names) => (typeof names === 'string' ? names.split(',') : []));
+  const kept = typed.filter((word) => hosts.some(({ name }) => name === word));
+  return isTrimmed && kept.length === hosts.length ? { container: kept.join(',') } : {};
 }
