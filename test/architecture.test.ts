@@ -408,9 +408,7 @@ describe('architecture', () => {
 
   it('asks a service for what it can do, and not whether it is a pod or a container', () => {
     const asks = /\.kind [!=]== '(?:pod|container)'/;
-    const wrong = all.filter(
-      ({ file, text }) => !/^engine\/(?:sites|workflows\/drill)\//.test(file) && asks.test(text),
-    );
+    const wrong = all.filter(({ file, text }) => !file.startsWith('engine/sites/') && asks.test(text));
     assert.deepEqual(
       wrong.map(({ file }) => file),
       [],

@@ -6,6 +6,7 @@ import {
   CorruptDataError,
   DriftError,
   exitName,
+  OvertakenError,
   RefusedError,
   UnreadableError,
 } from '../../engine/errors.ts';
@@ -82,7 +83,8 @@ export function toFailure(thrown: unknown, command: string): Failure {
 
 /** An error that was caused by a missing right keeps its exit code and its advice, and names that right too. */
 function ownFailure(error: InspectorError, partial: PartialResult | undefined): Failure {
-  const { data, next } = partial ?? { data: null, next: error.next };
+  // The way on of a command that was overtaken may no longer be right.
+  const { data, next } = (error instanceof OvertakenError ? null : partial) ?? { data: null, next: error.next };
   const denial = findDenial(error);
   const body = plainBody(errorBody(error));
   if (denial !== null && denial !== error) {

@@ -41,7 +41,7 @@ import {
 } from '../../engine/model/command.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { findChanges, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
+import { findChangesAndDrills, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
 import { cureCluster } from '../../engine/workflows/doctor/cluster/cure-cluster.ts';
 
 const TIMEOUT_MS = 5000;
@@ -157,7 +157,7 @@ the log.`;
       const { cluster, isLab, connection } = opened;
       const [seen, verdict] = await this.look(opened, true);
       const found = flags.execute === true ? this.withoutRefused(seen, verdict, opened) : seen;
-      const others = await findChanges(opened, found.list);
+      const others = await findChangesAndDrills(opened, found.list);
       const report = buildReport(cluster.kind, found, verdict, false);
       const preview = (style: Style): Lines => doctorLines(report, [], style);
       const request = { ...flags, clusterId: found.list.clusterId, isLab, severe: whySevere(found.cures), preview };
@@ -230,7 +230,10 @@ the log.`;
     const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
     const examined = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch(async (failure: unknown) => {
       if (!(failure instanceof NoListError)) throw failure;
-      throw this.explain(failure, ...(await Promise.all([investigate(failure, subject), findChanges(opened, null)])));
+      throw this.explain(
+        failure,
+        ...(await Promise.all([investigate(failure, subject), findChangesAndDrills(opened, null)])),
+      );
     });
     const checks = examined.checks.map((check) =>
       check.fix === undefined ? check : { ...check, fix: nameCluster(check.fix, connection) },

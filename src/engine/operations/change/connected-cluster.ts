@@ -2,6 +2,7 @@
 import type { MemberList } from '../../live/member-list.ts';
 import type { ChangeRecord } from '../../model/change-record.ts';
 import { Change, type ChangeRequest } from './change.ts';
+import { warnOfDrillCopy } from './left-cuts.ts';
 import { findOtherChanges, type OtherChanges } from './notices.ts';
 import { NO_RECORDS, readRecords, type Records } from './records.ts';
 import { placesBeside, placeWithoutHosts } from '../../sites/record-places.ts';
@@ -51,6 +52,12 @@ export async function findChanges(
 ): Promise<OtherChanges> {
   const { cluster, connection } = opened;
   return findOtherChanges(await recordsOf(opened, list), { cluster: list && cluster, list, connection, isOwn });
+}
+
+/** Like `findChanges`, and also finds a restore drill that was killed, which leaves no record of a change. */
+export async function findChangesAndDrills(opened: ConnectedCluster, list: MemberList | null): Promise<OtherChanges> {
+  const [others, drills] = await Promise.all([findChanges(opened, list), warnOfDrillCopy(opened.hosts?.servers ?? [])]);
+  return { ...others, findings: [...others.findings, ...drills] };
 }
 
 export interface LockedCluster {

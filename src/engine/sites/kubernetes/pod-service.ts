@@ -33,6 +33,7 @@ const POLLING = { intervalMs: 100, maxIntervalMs: 250 } as const;
 
 export class PodService implements Service {
   readonly kind = 'pod';
+  readonly killTitle = 'end the server in its pod';
   readonly title: string;
   private nudgedAt = 0;
   private releasedAt = Number.NEGATIVE_INFINITY;

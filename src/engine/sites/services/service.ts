@@ -6,6 +6,8 @@ export interface Service {
   readonly kind: 'systemd' | 'static-pod' | 'pod' | 'container' | 'commands' | 'hooks' | 'installer' | 'unknown';
   /** For screens, such as `etcd.service`. */
   readonly title: string;
+  /** What `kill` does, if that may be something other than a SIGKILL. */
+  readonly killTitle?: string;
   /** Whether a process of the server exists. */
   isRunning(): Promise<boolean>;
   /** A word that differs for each process of the server, or null if it has none. Absent if that cannot be seen. */

@@ -1,5 +1,5 @@
 // Carries out an upgrade or a rollback under the lock, and reports how it has ended.
-import { InspectorError, RefusedError, UsageError } from '../../errors.ts';
+import { InspectorError, OvertakenError, RefusedError, UsageError } from '../../errors.ts';
 import { withRecordedRemoval } from '../../cluster/changes.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
 import { resultOrError, unlessFailed } from '../../live/failures.ts';
@@ -183,6 +183,8 @@ export async function carryOutUpgrade(
     });
   };
   const error = await resultOrError(underLock(prepared, journal, work));
+  // What is left to do is up to the command that has taken over, and this journal knows nothing of it.
+  if (error instanceof OvertakenError) throw error;
   const changed = events.slice(earlier).some(({ event }) => !IDLE_EVENTS.includes(event));
   if (!(error instanceof InspectorError)) {
     const after = await readMembersAtEnd(cluster, plan, REAL_CLOCK);

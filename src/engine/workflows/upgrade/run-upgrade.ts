@@ -204,6 +204,7 @@ async function handOver({ cluster, plan, run }: Upgrade, list: MemberList): Prom
     .filter((member) => isUpgraded(plan, member, journal.events))
     .toSorted((a, b) => (a.lag ?? Infinity) - (b.lag ?? Infinity) || (a.name < b.name ? -1 : 1));
   if (target === undefined) return false;
+  await run.gate.confirmLock();
   progress(`moving the leader to ${nameOf(list, target.id)}`);
   try {
     await transfer(cluster, list.leader, target.id, { timeoutMs: HAND_OVER_MS, nowMs, pause });

@@ -38,6 +38,7 @@ export async function verifyMember(
   const { id } = member;
   const name = nameOf(list, id);
   const [process] = await Promise.all([upgraded.watch(member, list), checkAddresses(upgrade, member, list)]);
+  await run.gate.confirmLock();
   await waitForReplication(upgrade, member, name);
   const { checkCommands = [] } = plan;
   const { events } = run.journal;
@@ -46,6 +47,7 @@ export async function verifyMember(
   // The wait looks at the processes only now and then, and a soak must not end on a member that has just crashed.
   if (watchMs > 0) await upgraded.check();
   for (const command of checkCommands) {
+    await run.gate.confirmLock();
     run.progress(`checking ${name}`);
     const env = hookVariables(plan, { id, name, version: plan.from }, run.hosts);
     const { ok, detail } = await operatorCheck(command, { timeoutMs: run.restartMs, env });

@@ -22,11 +22,14 @@ export async function cureCluster(
 ): Promise<void> {
   // Defragmenting replaces the file at the path of the database.
   await (await import('../../../operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
-  await whileLocked(opened, list, { command: 'doctor', kind: null, lock: 'optional' }, () => {
+  await whileLocked(opened, list, { command: 'doctor', kind: null, lock: 'optional' }, ({ change }) => {
     onBegin();
-    return applyCures(opened.cluster, cures, { ...options, pause: REAL_CLOCK.pause }).catch((error: unknown) => {
-      if (error instanceof InspectorError && !(error instanceof RefusedError)) onFailure(error);
-      throw error;
-    });
+    const confirmLock = (): Promise<void> => change.gate.confirmLock();
+    return applyCures(opened.cluster, cures, { ...options, pause: REAL_CLOCK.pause, confirmLock }).catch(
+      (error: unknown) => {
+        if (error instanceof InspectorError && !(error instanceof RefusedError)) onFailure(error);
+        throw error;
+      },
+    );
   });
 }

@@ -354,6 +354,8 @@ interface CureOptions {
   readonly timeoutMs: number;
   readonly pause: (ms: number) => Promise<void>;
   readonly begun: (cure: Cure) => void;
+  /** Throws unless this command still holds the lock. */
+  readonly confirmLock: () => Promise<void>;
 }
 
 const ASK_MS = 5000;
@@ -367,13 +369,12 @@ export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], o
     options.begun(cure);
     // The history must not be given up for a defragmentation that would then be refused.
     if (cure.kind === 'compact') await waitForOtherMembers(cluster, null, options);
+    if (cure.kind === 'defragment') await waitForOtherMembers(cluster, cure.member, options);
+    await options.confirmLock();
     if (cure.kind === 'compact') await maintenance.compact({ timeoutMs });
     else if (cure.kind === 'end-alarm') await maintenance.endSpaceAlarm({ timeoutMs });
     else if (cure.kind === 'end-stale-alarm') await maintenance.endCorruptionAlarm(cure.member, { timeoutMs });
-    else {
-      await waitForOtherMembers(cluster, cure.member, options);
-      await maintenance.defragment(cure.member, { timeoutMs });
-    }
+    else await maintenance.defragment(cure.member, { timeoutMs });
   }
 }
 

@@ -210,7 +210,7 @@ export class OwnClusterStage extends ClusterStage {
     this.checkSignal();
     await this.control.beforeStop?.(id);
     const isKill = signal !== 'SIGTERM';
-    const kill = this.control.service(id).kind === 'pod' ? 'end the server in its pod' : 'kill the server with SIGKILL';
+    const kill = this.control.service(id).killTitle ?? 'kill the server with SIGKILL';
     await this.callService(id, 'stop', isKill ? kill : 'stop the service', () => this.usePass(id, isKill)).catch(
       blameSetup,
     );
