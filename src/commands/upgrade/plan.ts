@@ -97,6 +97,8 @@ release that is newer than this tool. If an endpoint could not be read, the plan
       const rollout = await warnOfRollout(plan, hosts?.servers ?? []);
       await writeUpgradePlan(file, plan);
       const saving = hosts === null && needsSnapshot(plan, []) ? saveBefore(to, connection) : null;
+      // A member that an earlier upgrade has left down comes first, and needs its host.
+      const mayLackHost = hosts?.unusable[0] !== undefined && list.members.some(({ healthy }) => !healthy);
       return {
         data: { ...plan, file, checks },
         findings: [...findings, ...rollout.findings],
@@ -106,7 +108,7 @@ release that is newer than this tool. If an endpoint could not be read, the plan
           ...rollout.next,
           command('upgrade run', [file], { snapshot: saving?.file }),
           // With fewer voters every restart is an outage, and the preview prints the command that confirms it.
-          ...(toleranceOf(list.members).voters < 3
+          ...(mayLackHost || toleranceOf(list.members).voters < 3
             ? []
             : [command('upgrade run', [file], { execute: true, snapshot: saving?.file })]),
         ],

@@ -45,6 +45,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
   'releases.ts': {
     'operations/rehearse/new-program.ts': ['trySettings', 'tryData'],
     'operations/rehearse/verify.ts': ['operatorCheck'],
+    'live/probes.ts': ['probePort'],
     'operations/observe/client-addresses.ts': ['listClientAddresses', 'reachAsClient'],
     'workflows/upgrade/keep-snapshot.ts': ['fetchSnapshot', 'keepSnapshot'],
   },

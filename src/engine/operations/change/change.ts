@@ -258,7 +258,7 @@ export class Change implements GateKeeper {
 
   /** @throws {OvertakenError} If another command has taken over. That explains whatever else has gone wrong. */
   async release(): Promise<void> {
-    const overtaken = this.overtaken ?? this.key?.overtaken ?? null;
+    const overtaken = this.overtaken ?? (this.key?.overtaken ? await this.withSuccessor(this.key.overtaken) : null);
     this.unshare();
     await this.key?.release();
     this.key = null;
@@ -280,9 +280,10 @@ export class Change implements GateKeeper {
     }
   }
 
-  /** A lease or a key ends with its holder, whose record may still name it. */
+  /** A lease or a key ends with its holder, whom a host or a record may still name. */
   private async withSuccessor(error: OvertakenError): Promise<OvertakenError> {
-    if (error.successor !== null) return error;
+    const named = error.successor === null ? await this.findSuccessor() : error;
+    if (named?.successor != null) return named;
     const shared = await unlessFailed(sharedPlaceOf(this.locked));
     const [own] = this.recording;
     const { found } = await readRecords(shared ? [shared] : (own?.writer.places ?? []));

@@ -73,7 +73,7 @@ export class Witness {
   }
 
   private async readSteps(): Promise<void> {
-    for (const { id, kind, steps } of await this.site.readRecords()) {
+    for (const { id, kind, steps = [] } of await this.site.readRecords()) {
       const record = `${kind} ${id}`;
       for (const text of steps.slice(this.steps.filter((step) => step.record === record).length)) {
         const step = { record, text, atMs: performance.now() };

@@ -48,6 +48,12 @@ export const reachAsClient: typeof addresses.reachAsClient = ({ host }) =>
     return machine.isRunning && !stage().world.shows(machine, 'listens in the wrong place') ? 'open' : 'closed';
   });
 
+/** An upgrade with a restart command looks from the laptop if it could not tell which member is on which host. */
+export async function probePort(address: string) {
+  const host = stage().world.machines.find((machine) => hostOf(machine.address) === hostOf(address));
+  return (await reachAsClient({ host } as never, address)) ?? 'silent';
+}
+
 export const operatorCheck: typeof verify.operatorCheck = (name) =>
   stage().look(() => {
     const { machines, flaw, product } = stage().world;
