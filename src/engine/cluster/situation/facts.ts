@@ -36,6 +36,13 @@ export interface Rebuild {
     /** The last terms of the log that is kept. The journal of an older release lacks them. */
     readonly terms?: readonly TermRun[];
   };
+  /** The members that the hosts held before, and how far they had committed. The journal of an older release lacks it. */
+  readonly replaced?: {
+    readonly ids: readonly string[];
+    readonly index: number;
+    /** The timeline that was read from a repository, and where it ended. */
+    readonly backups?: { readonly timeline: number; readonly index: number; readonly isNewest: boolean };
+  };
   readonly isKubernetes: boolean;
   /** Set for a restore, except in the journal of an older release. */
   readonly backup?: RestoredBackup;

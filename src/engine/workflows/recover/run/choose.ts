@@ -308,12 +308,13 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   /** Puts the hosts, disks and replay in the place of their names. */
   bind(decision: Decision): Pick<Chosen, 'course' | 'pick'> {
     const hosts = decision.hosts.map((each) => ({ ...each, host: { ...this.host(each.host), move: each.move } }));
+    const { snapshot, feed, fetched } = this.sources;
     return {
       course: {
         ...decision,
         hosts,
         replay: decision.situation === 'restore' ? this.replays.get(decision.rival) : undefined,
-        backup: { snapshot: this.sources.snapshot, ...(this.sources.fetched && { fetched: this.sources.fetched }) },
+        backup: { snapshot, feed, ...(fetched && { fetched }) },
       },
       pick: this.pickFor(decision),
     };

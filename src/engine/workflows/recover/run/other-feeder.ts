@@ -8,7 +8,7 @@ import type { Sources } from './gather.ts';
 const ASK_MS = 3000;
 
 /** The hosts are surveyed again after the confirmation, when the operator has already read the answer. */
-const ANSWERS = new WeakMap<WatchedFeed, Promise<string | null>>();
+const ANSWERS = new WeakMap<WatchedFeed, Promise<{ clause: string; isCertain: boolean } | null>>();
 
 /** Returns a clause that says so if the repository is being fed by another cluster. It waits only if a shipper has a recent proof. */
 export function describeOtherFeeder(sources: Sources): Promise<string | null> {
@@ -16,20 +16,26 @@ export function describeOtherFeeder(sources: Sources): Promise<string | null> {
   if (feed === undefined || options.drill !== undefined) return Promise.resolve(null);
   const answer = ANSWERS.get(feed) ?? findOtherFeeder(sources, feed);
   ANSWERS.set(feed, answer);
-  return answer;
+  return answer.then((found) => found?.clause ?? null);
+}
+
+/** Whether the survey has proven that another cluster feeds the repository. */
+export async function isFedByOther(feed: WatchedFeed | undefined): Promise<boolean> {
+  return feed !== undefined && (await ANSWERS.get(feed))?.isCertain === true;
 }
 
 /**
  * A copy can have the ids and names of its original, so the position decides. The cluster that feeds the repository is
  * between what had been shipped before it was asked, and what a later proof covers.
  */
-async function findOtherFeeder(sources: Sources, feed: WatchedFeed): Promise<string | null> {
+async function findOtherFeeder(sources: Sources, feed: WatchedFeed) {
   const own = await readOwnIndex(sources);
   if (own === 'unknown' || own === feed.shippedIndex) return null;
   const later = await feed.awaitNewProof();
   if (later === null || (own !== null && own >= feed.shippedIndex && (own <= later.index || !later.isNew))) return null;
   const proof = `the shipper on ${later.host} has proven its log complete at ${showTime(later.provenAtMs)}`;
-  return `another cluster ${later.isNew ? 'still serves and feeds' : 'may still serve and feed'} this repository: ${proof}`;
+  const clause = `another cluster ${later.isNew ? 'still serves and feeds' : 'may still serve and feed'} this repository: ${proof}`;
+  return { clause, isCertain: later.isNew };
 }
 
 /** How far the cluster on the named hosts has committed, or null if none serves there. */

@@ -48,6 +48,7 @@ import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
 import { fenceMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
+import { describeReplaced, recordRebuild } from './record-descent.ts';
 import { type Prepared, rehearseRecovery } from './rehearsal.ts';
 import { describeRestored, readStored } from './restored-backup.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
@@ -99,7 +100,8 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
     install: (data) => behindBlock(steps, course, source, () => install(steps, source, data)),
     async start(data) {
       if (isInstalled) await blockOldVoters(steps, course, source);
-      return start(steps, source, data);
+      // The record is written beside the start, so that it costs the outage no time.
+      await settleAll([start(steps, source, data), recordRebuild(data.rebuild, course, steps.options)]);
     },
     verify: (data) => verify(steps, source, data),
   });
@@ -286,6 +288,7 @@ async function prepareRecovery(
       lastTerm: termInRuns(disk.evidence.log.runs, plan.keepTo),
       terms: disk.evidence.log.runs.filter(({ first }) => first <= plan.keepTo).slice(-KEPT_TERMS),
     },
+    replaced: describeReplaced(course, pick),
     isKubernetes: plan.kubernetes !== undefined,
   };
   journal.note({ event: 'rebuild', rebuild, loss, isReadWhole: plan.partlyRead === undefined });
@@ -371,6 +374,7 @@ async function buildRestored(
     from: { restored, revision },
     memberId: report.member.id,
     former: { ids: [...ids], lastIndex: replay?.to ?? snapshot.index ?? 0 },
+    replaced: describeReplaced(course, pick),
     isKubernetes: report.kubernetes !== undefined,
     ...(stored && { backup: describeRestored(stored, report, course.replay) }),
     notes: [...describeRestore(report), ...describeRestoreEffects(source)],

@@ -20,6 +20,7 @@ import { findServer, undoSettingsChange } from '../../../sites/platforms.ts';
 import type { RunJournal } from './journal.ts';
 import { liftBlocksOn } from '../../../operations/rejoin/blocks.ts';
 import { machinesToBlock } from './old-case.ts';
+import { recordUndo } from './record-descent.ts';
 import { incidentReport, keepReport } from './report.ts';
 import { RunCase } from './run-case.ts';
 import { describeRun, refuseNewerRecord, runIdOf } from './shared-case.ts';
@@ -180,7 +181,7 @@ async function putBack(
   preview: RunUndoReport,
   hosts: readonly Host[],
   change: Change,
-  { hints, access, refuseLoss, within, hosts: named }: UndoRunOptions,
+  { hints, access, refuseLoss, within, hosts: named, onWarning }: UndoRunOptions,
 ) {
   const { gate } = change;
   const servers = await settleAll(hosts.map((host) => findServer(host, hints)));
@@ -215,6 +216,7 @@ async function putBack(
     }),
   );
   journal.note({ event: 'undoing', isDataBack: true });
+  await recordUndo(journal, servers, onWarning);
   const started = await settleAll(rows.map(async ({ row, server }) => row.isStarted && startAgain(server, gate)));
   // A caller that holds the lock has stopped servers itself, and starts them when their data is back.
   if (within === undefined) await settleAll(rows.map(async ({ server }) => server.service.release?.()));
