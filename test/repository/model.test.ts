@@ -16,6 +16,8 @@ describe('a backup repository, in random sequences on a simulated cluster', func
     assert.deepEqual(failures, []);
     const promises = ['complete restores', 'restores that say what is missing', 'states that prune kept', 'refusals'];
     if (SEEDS === undefined) for (const name of promises) assert.ok(counts[name]! > 100, name);
+    const events = ['changes that a shipper has followed', 'times in doubt', 'times reached despite a wrong clock'];
+    if (SEEDS === undefined) for (const name of events) assert.ok(counts[name]! > 20, name);
   });
 
   for (const seed of SEEDS === undefined ? FAILED_SEEDS : [])

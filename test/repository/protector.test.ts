@@ -119,13 +119,14 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
 
   for (const [shown, facts, isOwn] of [
     ['another id at the same addresses', { clusterId: 'dc2' }, false],
-    ['only its id', { memberId: null }, true],
+    ['only the name of its datacenter', { memberId: null }, null],
+    ['its own members', {}, true],
     ['nothing', { memberId: null, clusterId: null }, null],
   ] as const)
     it(`judges the backups of a cluster that shows ${shown}`, async () => {
       await saveTwice(makeCluster('own'));
-      const cluster = { ...makeCluster('own', facts), ...('memberId' in facts && { readAddresses: async () => [] }) };
-      assert.equal(await isOwnBackup(cluster, (await readCatalog(store)).backups[0]!.record), isOwn);
+      const cluster = { ...makeCluster('own', facts), ...('memberId' in facts && { readMembers: async () => [] }) };
+      assert.equal(await isOwnBackup(cluster, await readCatalog(store)), isOwn);
     });
 
   it('goes on shipping when a task fails in an unexpected way, and records that', async () => {
@@ -147,7 +148,8 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
     fs.writeFileSync(binary, '#!/bin/sh\necho etcd Version: 3.5.16\n', { mode: 0o755 });
     const program = [process.execPath, script] as const;
     const rehearsal = { everyMs: HOUR_MS, program, tool: '1', scratch, flags: { binary } };
-    const { said } = start(makeCluster('own'), 'snapshots', { snapshotEveryMs: 1000, retention: KEEP_ONE, rehearsal });
+    const cluster = { ...makeCluster('own'), kind: 'etcd' };
+    const { said } = start(cluster, 'snapshots', { snapshotEveryMs: 1000, retention: KEEP_ONE, rehearsal });
     await until('a rehearsal', async () => fs.existsSync(begun), 15_000);
     const count = (word: string): number => said().split(word).length;
     const [snapshots, prunes] = [count('scheduled'), count('pruned')];

@@ -13,12 +13,12 @@ export function makeCluster(name: string, facts: object = {}): any {
     ...facts,
   });
   const cluster = {
-    kind: 'etcd',
+    kind: 'consul',
     endpoints: [name],
     failure: null as Error | null,
     ask,
     askCommit: async (endpoint: string) => ({ state: await ask(endpoint), proof: { index: 5, ageMs: 0 } }),
-    readAddresses: async () => [`${name}:2380`],
+    readMembers: async () => [{ id: name, addresses: [`${name}:2380`] }],
     async withSnapshot(work: any) {
       if (cluster.failure !== null) throw cluster.failure;
       const report = { ...position, confState: { voters: [name], learners: [] } };

@@ -52,7 +52,7 @@ describe('storing backups', () => {
     });
 
     it('goes on in a bucket that an earlier version has begun, with a warning until the last plain one is gone', async () => {
-      await saveToRepository(store, makeCluster('own'), { recipients: undefined, overrides: [] });
+      await saveToRepository(store, { ...makeCluster('own'), kind: 'etcd' }, { recipients: undefined, overrides: [] });
       await save();
       assert.match(await judge('encryption'), /^warning: the backups are not encrypted/);
       const plain = [...store.objects.keys()];

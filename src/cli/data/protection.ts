@@ -8,8 +8,9 @@ import { checkStatus, type DoctorCheck, overallState, wrong } from '../../engine
 import { readCatalog } from '../../engine/workflows/repository/catalog.ts';
 import type { Sighting } from '../../engine/workflows/repository/omission.ts';
 import { openRepository } from '../../engine/workflows/repository/open.ts';
-import { findKnownRecord } from '../../engine/workflows/repository/history/admission.ts';
-import { isStranger } from '../../engine/workflows/repository/history/placement.ts';
+import { readDescents } from '../../engine/workflows/repository/descent.ts';
+import { findDescents, findKnownRecord, hasKnownIds } from '../../engine/workflows/repository/history/kinship.ts';
+import type { ObjectStore } from '../../engine/workflows/repository/object-store.ts';
 import type { Catalog } from '../../engine/workflows/repository/history/types.ts';
 import { checkFindings } from '../../engine/workflows/repository/protection/losses.ts';
 import { type Protection, readProtection } from '../../engine/workflows/repository/protection/status.ts';
@@ -41,7 +42,11 @@ export async function examineRepository(
   const found = await readProtection(store, catalog, maxAgeMs, cluster?.sighting);
   const judged = checkFindings(catalog);
   const missing = checkDirectory(repo);
-  const own = [...missing, ...(cluster === undefined ? [] : checkOwner(catalog, cluster)), ...found.checks];
+  const own = [
+    ...missing,
+    ...(cluster === undefined ? [] : await checkOwner(store, catalog, cluster)),
+    ...found.checks,
+  ];
   const checks = [...own, ...judged.map(({ check }) => check)];
   const { data: protection, findings } = checkedAnswer({ ...found, checks });
   const state = overallState(checks);
@@ -87,15 +92,19 @@ function checkDirectory(repo: string): DoctorCheck[] {
   return [wrong('repository', `the directory ${path.resolve(repo)} does not exist`, 'Check --repo')];
 }
 
-function checkOwner(catalog: Catalog, { kind, list }: ExaminedCluster): DoctorCheck[] {
+/** A cluster that was restored from the backups is theirs before its first snapshot too. */
+async function checkOwner(
+  store: ObjectStore,
+  catalog: Catalog,
+  { kind, list }: ExaminedCluster,
+): Promise<DoctorCheck[]> {
   const known = findKnownRecord(catalog);
-  const members = list.members.map(({ id }) => id);
-  const own = {
-    product: kind,
-    clusterId: list.clusterId,
-    members,
-    addresses: list.members.flatMap(({ addresses }) => addresses),
-  };
-  if (known === undefined || !isStranger(own, known)) return [];
-  return [wrong('repository', `it holds the backups of another cluster, of ${known.product}`, 'Check --repo')];
+  // A cluster that may not tell its id goes by the name of its product.
+  const clusterId = list.clusterId === kind ? null : list.clusterId;
+  const own = { product: kind, clusterId, members: list.members.map(({ id }) => id) };
+  if (known === undefined || hasKnownIds(catalog, own)) return [];
+  const { descents } = await readDescents(store);
+  if (findDescents(catalog, descents, { ...own, index: list.commitIndex, revision: null }).length > 0) return [];
+  const fix = 'Check --repo. If this cluster was restored from those backups, run snapshot save --repo on its hosts';
+  return [wrong('repository', `it holds the backups of another cluster, of ${known.product}`, fix)];
 }

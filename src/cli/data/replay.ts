@@ -6,6 +6,7 @@ import { decoderFor } from '../../engine/cluster/disks/decoders.ts';
 import type { RestoreReport } from '../../engine/operations/restore/restore.ts';
 import { describeRange, planReplay, type Replay } from '../../engine/operations/replay/plan.ts';
 import { openSnapshotSource, openSources } from '../../engine/operations/replay/sources.ts';
+import type { FetchedBackup } from '../../engine/workflows/repository/fetch.ts';
 import { listStoredRevisions } from '../../engine/workflows/repository/history/revisions.ts';
 import type { Values } from '../flags/common.ts';
 import type { Redaction } from '../frame/escape.ts';
@@ -32,7 +33,7 @@ export async function planFromFlags(
   file: string | undefined,
   flags: ReplayFlagValues,
   { progress, overrides }: { progress: Progress; overrides: readonly string[] },
-): Promise<(Replay & { readonly knownRevisions: readonly number[] }) | undefined> {
+): Promise<(Replay & { readonly knownRevisions: readonly number[]; readonly fetched?: FetchedBackup }) | undefined> {
   const options = {
     ...replayOptions(flags),
     ...readOptions(flags, progress),
@@ -66,7 +67,12 @@ export async function planFromFlags(
     'origin' in backup
       ? (await import('../../engine/workflows/repository/fetch.ts')).requireNewest(backup, replay.report.to, options)
       : [];
-  return { ...replay, knownRevisions, findings: [...findings, ...stored, ...replay.findings] };
+  return {
+    ...replay,
+    knownRevisions,
+    ...('origin' in backup && { fetched: backup }),
+    findings: [...findings, ...stored, ...replay.findings],
+  };
 }
 
 export type EdgeRow = Awaited<ReturnType<typeof readEdgeRows>>[number];

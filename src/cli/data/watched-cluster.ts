@@ -1,4 +1,5 @@
 // Opens the cluster for `snapshot follow`. Each call reads all credentials again.
+import path from 'node:path';
 import { UnreachableError, UsageError } from '../../engine/errors.ts';
 import type { Connection } from '../../engine/live/connection.ts';
 import { DEFAULT_KIND, productNamed } from '../../engine/products/index.ts';
@@ -6,8 +7,9 @@ import type { Product } from '../../engine/products/product.ts';
 import { orElse } from '../../engine/system/or-else.ts';
 import { readTokenText } from '../../engine/system/text-file.ts';
 import { openStatusReader } from '../../engine/sites/endpoints/ask-endpoint.ts';
+import { LOCAL_HOST } from '../../engine/sites/servers/local-server.ts';
 import type { WatchedCluster } from '../../engine/workflows/repository/shipping/cluster-link.ts';
-import { STATUS_MS, toBackedUpCluster } from '../../engine/workflows/repository/source.ts';
+import { type RecordedServers, STATUS_MS, toBackedUpCluster } from '../../engine/workflows/repository/source.ts';
 import { type LiveFlagValues, openCluster, type OpenedCluster } from '../cluster/live-command.ts';
 import { operatorCredentials, profileOf } from '../cluster/live-flags.ts';
 import { flagsIn, type Values } from '../flags/common.ts';
@@ -28,9 +30,14 @@ export const loginFlags = {
 
 type Flags = LiveFlagValues & Values<typeof loginFlags> & { readonly scratch?: string | undefined };
 
-/** @param expected The product of the data directory, if one was given. */
-export async function openWatchedCluster(flags: Flags, expected: Product | undefined): Promise<WatchedCluster> {
-  const opened = await openDetected(flags, expected);
+/** A data directory on this machine. */
+interface LocalMember {
+  readonly product: Product;
+  readonly directory: string;
+}
+
+export async function openWatchedCluster(flags: Flags, local: LocalMember | undefined): Promise<WatchedCluster> {
+  const opened = await openDetected(flags, local?.product);
   try {
     const product = productNamed(opened.cluster.kind);
     const credentials = operatorCredentials(flags, await profileOf(flags, process.env), process.env);
@@ -45,7 +52,13 @@ export async function openWatchedCluster(flags: Flags, expected: Product | undef
     return {
       ...status,
       ...toBackedUpCluster(
-        { cluster, endpoints, ask: status.ask, reached: connection },
+        {
+          cluster,
+          endpoints,
+          ask: status.ask,
+          reached: connection,
+          hosts: hosts ?? (local && { servers: describeLocal(local) }) ?? null,
+        },
         { ...DOWNLOAD, scratch: flags.scratch },
       ),
       servers: hosts?.servers.map((server) => ({ endpoint: hosts.access.endpoint(server), data: server.data })) ?? [],
@@ -61,6 +74,11 @@ export async function openWatchedCluster(flags: Flags, expected: Product | undef
     await opened.close();
     throw error;
   }
+}
+
+function describeLocal({ product, directory }: LocalMember): RecordedServers {
+  const data = { host: LOCAL_HOST, dataDir: path.resolve(directory), walDir: null, only: null, owner: null };
+  return [{ host: LOCAL_HOST, product, data }];
 }
 
 /** A server that is down cannot be detected. The data directory then tells the product, or it has to be waited for. */
@@ -84,11 +102,11 @@ async function openDetected(flags: Flags, expected: Product | undefined): Promis
 async function logIn({ title, data }: Product, connection: Connection, flags: Flags): Promise<Connection> {
   const {
     'login-role': role,
-    'login-path': path = 'kubernetes',
+    'login-path': mount = 'kubernetes',
     'login-token-file': file = SERVICE_ACCOUNT_TOKEN,
   } = flags;
   if (role === undefined) return connection;
   if (data?.logIn == null) throw new UsageError(`--login-role cannot be used with ${title}`, 'Leave it out');
   const jwt = readTokenText(file, MAX_JWT_BYTES).trim();
-  return { ...connection, token: await data.logIn(connection, { path, role, jwt }) };
+  return { ...connection, token: await data.logIn(connection, { path: mount, role, jwt }) };
 }

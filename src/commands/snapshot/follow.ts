@@ -131,7 +131,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     async function* events(): AsyncGenerator<ProtectEvent & { time: string }> {
       const local = args.dir === undefined ? undefined : await openLocalMember(args.dir, flags['wal-dir']);
       await encryptTo(options.recipients ?? []);
-      const link = new ClusterLink(() => openWatchedCluster(flags, local?.product));
+      const link = new ClusterLink(() => openWatchedCluster(flags, local));
       const protector = new Protector(store, link, local ?? new RemoteMembers(), options);
       const stopServing =
         flags.metrics === undefined

@@ -17,6 +17,7 @@ import {
 import { withShownTime } from '../../engine/operations/snapshot/age.ts';
 import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
+import { ClockDoubtError } from '../../engine/operations/replay/clock-doubt.ts';
 import { DOUBTS } from '../../engine/operations/replay/proof.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
@@ -32,6 +33,7 @@ import {
 import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cli/data/replay.ts';
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
 import { findingLines } from '../../cli/render/screen.ts';
+import type { FetchedBackup } from '../../engine/workflows/repository/fetch.ts';
 import { ShortfallError } from '../../engine/workflows/repository/shortfall.ts';
 import { explainDenial } from '../../engine/system/denial.ts';
 
@@ -107,6 +109,10 @@ hosts.`;
       const given = withFlags(preview, { override: [...overrides] });
       if (error instanceof ShortfallError)
         throw withPartialResult(error, { data: null, next: [withFlags(given, error.flags)] });
+      if (error instanceof ClockDoubtError) {
+        const next = error.targets.map((target) => withFlags(given, { before: undefined, ...target }));
+        throw withPartialResult(error, { data: null, next });
+      }
       if (!(error instanceof RefusedError) || !DOUBTS.some((rule) => rule === error.rule)) throw error;
       const alone = withFlags(given, {
         replay: undefined,
@@ -131,6 +137,7 @@ hosts.`;
       progress: this.progress,
       ...keysFrom(flags),
     };
+    const record = flags.execute ? await prepareRecord(flags.repo, replay?.fetched) : undefined;
     const place = parseHostPath(flags.into);
     const report = await withLocalCopies([replay?.base.file ?? args.snapshot ?? ''], async ([file]) => {
       if (place === null) return restoreSnapshot({ ...request, file, into: path.resolve(flags.into) });
@@ -143,6 +150,7 @@ hosts.`;
       // A restore that fails removes what it has built, so a missing right leaves nothing partly done.
       throw explainDenial(error);
     });
+    const findings = [...(replay?.findings ?? []), ...((await record?.(report)) ?? [])];
     return {
       data: {
         ...report,
@@ -150,7 +158,7 @@ hosts.`;
         snapshot: withShownTime(report.snapshot),
         ...(report.replay && { replay: { ...report.replay, edge } }),
       },
-      findings: [...restoreFindings(report), ...(replay?.findings ?? [])],
+      findings: [...restoreFindings(report), ...findings],
       next:
         report.state === 'preview'
           ? [again]
@@ -159,10 +167,19 @@ hosts.`;
         restoreLines(
           report,
           style,
-          report.replay && [...replayLines(report.replay, edge, style), ...findingLines(replay?.findings ?? [], style)],
+          report.replay && [...replayLines(report.replay, edge, style), ...findingLines(findings, style)],
         ),
     };
   }
+}
+
+/** Begins to look for the cluster of the repository at once, so that this overlaps with the restore. */
+async function prepareRecord(repo: string | undefined, fetched: FetchedBackup | undefined) {
+  if (repo === undefined || fetched === undefined) return undefined;
+  const { isOriginalServing, recordRestoredMember } =
+    await import('../../engine/workflows/repository/record-restore.ts');
+  const isCopy = isOriginalServing(repo);
+  return async (report: RestoreReport) => recordRestoredMember(repo, fetched, report, await isCopy);
 }
 
 /** Previews the addition of the first of the other members. */

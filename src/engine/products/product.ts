@@ -67,6 +67,13 @@ export interface ProductData {
   loadReplayRules(): Promise<ReplayRules>;
   /** @param ask Asks over a new connection, for a product that has no cheaper way. */
   openStatusReader(connection: Connection, ask: StatusReader['ask']): Promise<StatusReader>;
+  /** Returns the time of a server, rounded down to a second. Null if it does not answer, or does not tell it. */
+  readClock(connection: Connection, endpoint: string, timeoutMs: number): Promise<number | null>;
+  /**
+   * What an equal cluster id shows. One from the `data` is drawn at random and stays in every snapshot. One from the
+   * `members` comes again if a cluster is founded with the same settings. One from the `settings` is only a name.
+   */
+  readonly clusterIdFrom: 'data' | 'members' | 'settings';
   /** Data that a cluster can hold, and that no backup of it does. `what` completes "the cluster holds ". */
   readonly omitted?: {
     readonly what: string;

@@ -34,6 +34,11 @@ export const REPLAYING = {
       cause: 'Nothing in the sources shows which entries were written before the time in `--before`.',
       remedy: 'Find the entry with `inspect history`, and give the one before it with `--until`.',
     },
+    'clock-in-doubt': {
+      cause:
+        "The entry that `--before` means depends on a time that is in doubt: the clock of the backup disagreed with the servers', or the times of the log fall.",
+      remedy: 'Give one of the entries that the message names, or one between them, with `--until`.',
+    },
     'no-server': {
       cause: "etcd's log is applied by an etcd of the minor version that wrote it, and none was found.",
       remedy: 'Name one with `--binary` or `ETCD_BINARY`.',
@@ -61,9 +66,9 @@ export const REPOSITORY = {
   rules: {
     'other-cluster': {
       cause:
-        'The repository, or the journal of `kv restore`, belongs to another cluster, or the cluster has started again without its data.',
+        'The repository, or the journal of `kv restore`, belongs to another cluster. A cluster that does not continue the backups counts as another one, unless a record or its content shows that it comes from them.',
       remedy: 'Check the endpoint. Give each cluster a repository of its own.',
-      overrideNote: 'if this cluster has replaced the old one',
+      overrideNote: 'if this cluster has replaced the old one, or was restored by other means',
     },
     'unencrypted-bucket': {
       cause:

@@ -14,9 +14,9 @@ export const RUNNING = {
     },
     'other-cluster': {
       cause:
-        'A rewind would replace a cluster that serves by a backup with which it shares neither a server nor an address.',
+        'A rewind would replace a cluster that serves by the backup of a repository that knows none of its servers.',
       remedy: 'Check `--repo` and the hosts.',
-      overrideNote: 'if the cluster has moved to other machines since the backup',
+      overrideNote: 'if the backup is to replace that cluster all the same',
     },
     'start-cannot-help': {
       cause:

@@ -285,3 +285,12 @@ export function describeFailure(cause: unknown, own: string | null = null): stri
 export function hasExpired(certificate: string | null = null): boolean {
   return certificate !== null && orElse(() => Date.parse(new X509Certificate(certificate).validTo) < Date.now(), false);
 }
+
+/** The time in the Date header of an answer. Null if there is no answer, or it has none. */
+export async function readDateHeader(client: HttpClient, url: string, timeoutMs: number): Promise<number | null> {
+  const answer = await client.ask(url, { timeoutMs }).catch((error: unknown) => {
+    if (error instanceof NoAnswerError) return null;
+    throw error;
+  });
+  return Date.parse(answer?.headers.date ?? '') || null;
+}

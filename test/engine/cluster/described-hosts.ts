@@ -36,7 +36,7 @@ function parseLine(line: string, unread: Set<string>): { kind: string; words: Wo
 
 const KNOWN_WORDS = new Set(
   `state leader diverged unwritten log commit revision cluster id voters learners down learner term address ips names damaged defaults files
-   name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped of replay refusal doubt
+   name rejoin added later obstacle warning edit barrier credentials uncertain life index shipped kin of replay refusal doubt
    keep replace self-address override host stage from repeated old-voters recorded installer now forced elects
    stalled failed alone unseen cut earlier unstartable deleted unexamined minutes until odd`.split(/\s+/),
 );
@@ -150,6 +150,7 @@ export class Described {
       snapshot: { path: 'night.db', index: Number(words['index']), state, confState } as never,
       flag: 'shipped' in words ? '--repo' : '--snapshot',
       point: words['until'] && `at entry ${words['until']}`,
+      kin: list(words['kin']),
       shippedTo: Number(words['shipped'] ?? 0),
       ageMs: 'minutes' in words ? Number(words['minutes']) * 60_000 : undefined,
       product: words['of'] === undefined ? null : { name: words['of'], title: productNamed(words['of']).title },

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
 import { FORMAT_MARK } from '../../../src/engine/workflows/repository/format-mark.ts';
+import type { Target } from '../../../src/engine/workflows/repository/history/target.ts';
 import { readObject } from '../../../src/engine/workflows/repository/object-store.ts';
 import { withoutSuffix } from '../../../src/engine/workflows/repository/record.ts';
 import { drawSteps, type Step } from './steps.ts';
@@ -39,12 +40,13 @@ class Judge {
   private written = 0;
   /** What the tool last reported as backed up. */
   private acknowledged: { keys: string[]; index: number } | null = null;
-  private readonly moments: { atMs: number; keys: string[] }[] = [];
+  private readonly moments: { atMs: number; keys: string[]; isShipped: boolean }[] = [];
   private readonly lost = new Map<string, Buffer>();
   /** Set from the loss of an object until it is put back or a new backup is complete. */
   private mayLack = false;
   /** Set if the operator had unexplained objects removed while something was lost. */
   private wasDiscarded = false;
+  private hasLost = false;
   private isUnchecked = false;
   private isShipping = false;
   private hasWrongClock = false;
@@ -56,6 +58,10 @@ class Judge {
   private replacementsSeen = 0;
   private isEmptySuccessor = false;
   private isRefused = false;
+  /** Set while the cluster is one that the tool has made from the backups, or that they have taken. */
+  private mustBeAccepted = false;
+  /** Set while the cluster was founded anew, and something shows that. */
+  private mustBeRefused = false;
   private mustNameReplacement = false;
 
   constructor(
@@ -65,12 +71,20 @@ class Judge {
 
   async take(step: Step): Promise<void> {
     await this.act(step);
-    await this.catchUp();
-    await this.world.pause();
-    this.moments.push({ atMs: this.world.nowMs(), keys: [...this.keys] });
-    await this.world.pause();
+    await this.noteMoment();
     await this.checkNewest();
     this.count(step.kind);
+  }
+
+  private async noteMoment(): Promise<void> {
+    await this.catchUp();
+    await this.world.pause();
+    this.moments.push({
+      atMs: this.world.nowMs(),
+      keys: [...this.keys],
+      isShipped: this.isShipping && !this.isRefused,
+    });
+    await this.world.pause();
   }
 
   private count(what: string): void {
@@ -108,9 +122,14 @@ class Judge {
         this.replaceKeys([]);
         this.isEmptySuccessor = true;
         return this.write(step.count);
+      case 'create-again':
+        return this.createAgain(step);
+      case 'rewind':
+        return this.rewind(step);
+      case 'wrong-clock':
+        return this.writeWithWrongClock(step);
       case 'override':
-        [this.isRefused, this.isEmptySuccessor] = [false, false];
-        return this.note(await world.save({ overrides: ['other-cluster'] }));
+        return this.override();
       case 'lose':
         return this.lose(step);
       case 'put-back':
@@ -131,6 +150,54 @@ class Judge {
   private replaceKeys(keys: string[]): void {
     this.earlierClusters.push(this.keys);
     this.keys = [...keys];
+    [this.mustBeAccepted, this.mustBeRefused] = [false, false];
+  }
+
+  private async override(): Promise<void> {
+    [this.isRefused, this.isEmptySuccessor, this.mustBeRefused] = [false, false, false];
+    await this.note(await this.world.save({ overrides: ['other-cluster'] }));
+  }
+
+  private async createAgain({ count, hasNewIds }: StepOf<'create-again'>): Promise<void> {
+    const { world, acknowledged } = this;
+    if (world.createAgain === undefined) return;
+    const isWatched = this.isShipping && !this.isRefused && (acknowledged?.keys.length ?? 0) >= 10;
+    const keepsIds = await world.createAgain(hasNewIds);
+    this.replaceKeys([]);
+    this.isEmptySuccessor = true;
+    // With the old ids, only somebody who looks before it has overtaken the old cluster can tell them apart.
+    this.mustBeRefused = acknowledged !== null && this.lost.size === 0 && (!keepsIds || isWatched);
+    if (isWatched) await this.catchUp();
+    await this.write(count);
+  }
+
+  private async rewind({ share, count, hasRepository, isUndone }: StepOf<'rewind'>): Promise<void> {
+    const { world } = this;
+    const keys = world.rewind && (await this.restoreListed(share));
+    if (keys === undefined) return;
+    const [before, wasAccepted] = [this.keys, this.mustBeAccepted];
+    const undo = await world.rewind!(hasRepository);
+    const takeOver = async (kept: string[], mustBeAccepted: boolean): Promise<void> => {
+      this.replaceKeys(kept);
+      [this.isEmptySuccessor, this.mustBeAccepted] = [false, mustBeAccepted && this.lost.size === 0];
+      await this.write(count);
+      await this.catchUp();
+      if (this.isShipping && this.mustBeAccepted) this.count('changes that a shipper has followed');
+    };
+    await takeOver(keys, true);
+    if (!isUndone) return;
+    await undo();
+    await takeOver(before, wasAccepted);
+  }
+
+  private async writeWithWrongClock({ clockErrorMs, count, isCorrected }: StepOf<'wrong-clock'>): Promise<void> {
+    const { world } = this;
+    world.setShipperClocks?.(clockErrorMs);
+    await this.write(count);
+    await this.noteMoment();
+    await this.write(count);
+    await this.catchUp();
+    if (isCorrected) world.setShipperClocks?.(0);
   }
 
   private async catchUp(): Promise<void> {
@@ -146,10 +213,12 @@ class Judge {
     assert.notEqual(outcome, 'failed');
     if (outcome === 'refused') {
       assert.ok(this.isRefused || this.earlierClusters.length > 0, 'the only cluster was refused');
+      assert.ok(!this.mustBeAccepted, 'the backups have refused their own cluster');
       this.isRefused = true;
       return this.count('refusals');
     }
-    assert.ok(!(this.isRefused && this.isEmptySuccessor), 'a refusal has ended by itself');
+    assert.ok(!(this.isRefused && this.isEmptySuccessor) || (await this.hasLostAll()), 'a refusal has ended by itself');
+    assert.ok(!this.mustBeRefused, 'a cluster that was created again was accepted');
     const isFarBehind = before !== null && before.keys.length >= 20 && this.keys.length <= 2;
     const isOther = before !== null && !isPrefix(before.keys, this.keys);
     if (this.isEmptySuccessor && isOther && this.lost.size === 0)
@@ -163,6 +232,13 @@ class Judge {
     this.endsWithTwin = index === before?.index && (wasReplaced || this.endsWithTwin);
     this.acknowledged = { keys: [...this.keys], index };
     [this.mayLack, this.isRefused, this.isEmptySuccessor] = [false, false, false];
+    this.mustBeAccepted = this.lost.size === 0;
+  }
+
+  /** Whether the repository had nothing left that names a cluster, before it took the last snapshot. */
+  private async hasLostAll(): Promise<boolean> {
+    const [newest, earlier] = (await readCatalog(this.world.store)).timelines;
+    return this.lost.size > 0 && earlier === undefined && newest!.number > 1;
   }
 
   private assertOnceHeld(keys: readonly string[]): void {
@@ -202,13 +278,26 @@ class Judge {
   private async checkBefore(share: number): Promise<void> {
     const moment = this.moments[Math.floor(share * this.moments.length)]!;
     const restored = await this.world.restore({ beforeMs: moment.atMs });
+    if (restored.keys === null && restored.offers !== undefined) return this.checkOffers(restored.offers);
     if (restored.keys === null) return this.count('times refused');
     this.assertOnceHeld(restored.keys);
-    // A time is only as good as the clock that wrote it.
-    if (this.hasWrongClock || this.hadTwin) return;
-    if (hasRule(restored, 'time-imprecise')) return this.count('times with a warning');
-    assert.deepEqual(restored.keys, moment.keys, 'the restore to a time gives another state, without a warning');
-    this.count('times reached');
+    if (this.hadTwin) return;
+    assert.ok(
+      !isPrefix(moment.keys, restored.keys.slice(0, -1)) || restored.keys.length === 0,
+      'the restore to a time keeps later writes',
+    );
+    // A warning is no excuse for dropping writes that a shipper had stored by then.
+    if (hasRule(restored, 'time-imprecise') && !(moment.isShipped && !this.hasLost))
+      return this.count('times with a warning');
+    assert.deepEqual(restored.keys, moment.keys, 'the restore to a time gives another state');
+    this.count(this.hasWrongClock ? 'times reached despite a wrong clock' : 'times reached');
+  }
+
+  private async checkOffers(offers: readonly Target[]): Promise<void> {
+    assert.ok(this.hasWrongClock || this.hadTwin, 'a time is in doubt, although no clock was wrong');
+    for (const offer of this.mayLack || this.lost.size > 0 ? [] : offers)
+      assert.notEqual((await this.world.restore(offer)).keys, null, `${JSON.stringify(offer)} is offered in vain`);
+    this.count('times in doubt');
   }
 
   private async saveLagging({ count }: StepOf<'save-lagging'>): Promise<void> {
@@ -262,17 +351,27 @@ class Judge {
     if (!this.hasWrongClock) assert.ok(claimedMs <= goneAtMs, 'a shipper vouches for a repository that is gone');
   }
 
-  private async restoreAndContinue({ share, movesHost }: StepOf<'restore-and-continue'>): Promise<void> {
+  /** Restores an entry of the newest range, and returns its keys. */
+  private async restoreListed(share: number): Promise<string[] | undefined> {
     const range = (await readCatalog(this.world.store)).timelines[0]?.ranges[0];
-    if (range === undefined) return;
+    if (range === undefined) return undefined;
     const until = range.to.index - Math.floor(Math.max(0, share - 0.3) * (range.to.index - range.from.index));
     const restored = await this.world.restore({ until });
     if (restored.keys === null) assert.fail(`entry ${until} is listed, and cannot be restored: ${restored.error}`);
     this.assertOnceHeld(restored.keys);
+    return restored.keys;
+  }
+
+  private async restoreAndContinue({ share, movesHost }: StepOf<'restore-and-continue'>): Promise<void> {
+    const keys = await this.restoreListed(share);
+    if (keys === undefined) return;
     await this.world.replaceCluster('restored', movesHost && this.isShipping);
-    this.replaceKeys(restored.keys);
+    this.replaceKeys(keys);
     this.isEmptySuccessor = false;
     await this.write(1);
+    await this.catchUp();
+    // Most operators do what the refusal says.
+    if (this.isRefused && this.written % 4 !== 0) await this.override();
   }
 
   /** Something has to show that an object existed, so a snapshot and its record are never both lost. */
@@ -288,7 +387,10 @@ class Judge {
     if (name === undefined) return;
     this.lost.set(name, (await readObject(store, name, Infinity))!);
     await this.remove([name]);
+    this.hasLost = true;
     [this.mayLack, this.isUnchecked, this.mustNameReplacement] = [true, true, false];
+    // The lost object may be the only one that knows the cluster.
+    [this.mustBeAccepted, this.mustBeRefused] = [false, false];
     await this.checkNewest();
   }
 

@@ -29,8 +29,29 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
   'a lag that is not known looks fresh': [
     edit('shipping/follow.ts', 'isFuture(atMs, Date.now()) ? 0 :', 'false ? Date.now() :'),
   ],
-  'the guard against an empty cluster ignores the shipped log': [
-    edit('history/placement.ts', 'mayBeRewound ? stored : logged', 'true ? stored : logged'),
+  'a cluster that was created again is taken for a restored one': [
+    edit(
+      'history/admission.ts',
+      ": relation !== 'replaces';",
+      ': observed.index >= catalog.timelines[0]?.end.index / 2 || relation !== "replaces";',
+    ),
+  ],
+  'a cluster with other members continues the backups, because its name and its position fit': [
+    edit('history/admission.ts', 'return !hasKnownIds(catalog, observed);', 'return false;'),
+  ],
+  "the shipper does not follow the tool's own rewind": [edit('history/admission.ts', 'recorded.length > 0 ||', '')],
+  'the record on the hosts is not read': [edit('save.ts', 'await source.findRecordPlaces?.()', '[]')],
+  'a record of descent admits a cluster twice': [edit('history/kinship.ts', '!settled.has(id)', 'true')],
+  'a refused cluster grows into an earlier record': [
+    edit('history/kinship.ts', '!passedOver.includes(id)', 'true'),
+    edit('save.ts', '!refusal.passedOver?.includes(id)', 'true'),
+  ],
+  'a rewound cluster that has overtaken the backups continues them': [
+    edit('history/admission.ts', 'recorded.some(({ leavesEntries }) => leavesEntries)', 'false'),
+  ],
+  "the shipper's clock is taken for a fact": [edit('checked-clock.ts', 'this.servers === null', 'true')],
+  'the doubt about a clock is not stored with the log': [
+    edit('shipping/shipper.ts', '{ from: first, aheadMs }', '{ from: first, aheadMs: 0 }'),
   ],
   'a refusal ends when the empty cluster has taken enough writes': [
     edit('history/model.ts', 'isStanding === true ? refusal : null', 'null'),
@@ -96,7 +117,6 @@ export const PLANTED_NEGLECT: Readonly<Record<string, readonly Edit[]>> = {
 /** Few sequences show these faults, so the search for each begins at a seed that does. */
 export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   'prune takes a log without a record for garbage': 1789,
-  'the guard against an empty cluster ignores the shipped log': 1071,
   'a restore does not say that the cluster was replaced': 18,
   'a follower that is behind vouches for the backup': 56,
 };

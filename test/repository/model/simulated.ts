@@ -2,11 +2,14 @@
 // the clocks. It replaces the clocks of its process, so it needs a process of its own.
 import { CorruptDataError, InspectorError, RefusedError, UnknownStoreError } from '../../../src/engine/errors.ts';
 import { finding } from '../../../src/engine/model/finding.ts';
+import { ClockDoubtError } from '../../../src/engine/operations/replay/clock-doubt.ts';
 import { findEntriesBefore, type Mark } from '../../../src/engine/operations/replay/times.ts';
+import { type Descent, recordInStore, recordOnHosts } from '../../../src/engine/workflows/repository/descent.ts';
 import { UNCHANGED } from '../../../src/engine/workflows/repository/encryption.ts';
 import { chooseAroundDamage, readStoredSnapshot, tryBackups } from '../../../src/engine/workflows/repository/fetch.ts';
 import type { Retention } from '../../../src/engine/workflows/repository/history/retention.ts';
 import type { Choice, Target } from '../../../src/engine/workflows/repository/history/target.ts';
+import type { Backup } from '../../../src/engine/workflows/repository/history/types.ts';
 import { PinnedStore } from '../../../src/engine/workflows/repository/pinned-store.ts';
 import { prune } from '../../../src/engine/workflows/repository/prune.ts';
 import { readLog } from '../../../src/engine/workflows/repository/read-log.ts';
@@ -23,42 +26,54 @@ const STYLES = [
   { kind: 'etcd', keepsIndex: true, keepsId: false },
   { kind: 'consul', keepsIndex: true, keepsId: true },
 ] as const;
+/** Its id is a part of its data, and its members are named by the operator. */
+const VAULT = { kind: 'vault', keepsIndex: true, keepsId: true } as const;
 const JOINED_SEGMENTS = 3;
 
 interface State {
   index: number;
   term: number;
   keys: string[];
+  clusterId: string;
+  member: string;
 }
 
 interface Shipper {
   readonly follower: Follower;
-  readonly clockErrorMs: number;
+  clockErrorMs: number;
   readonly host: number;
 }
 
 export class SimulatedWorld implements World {
   readonly store: MemoryStore;
   readonly slackMs = 0;
-  private readonly style: (typeof STYLES)[number];
+  tellsTime = true;
+  private readonly style: (typeof STYLES)[number] | typeof VAULT;
   /** Otherwise the only endpoint is that of a follower. */
   private readonly namesLeader: boolean;
   private elapsedMs = 0;
   private clockErrorMs = 0;
   private clusters = 1;
   private host = 1;
-  private state: State = { index: 0, term: 1, keys: [] };
+  private state: State = { index: 0, term: 1, keys: [], clusterId: 'c1', member: 'm1' };
+  /** The files beside the servers, which outlast their data. */
+  private readonly files = new Map<string, string>();
+  private readonly place = {
+    name: 'm1',
+    read: async () => this.files,
+    write: async (name: string, text: string) => void this.files.set(name, text),
+  };
   private log: { index: number; term: number; kind: string; data: Buffer }[] = [];
   /** The state of the member that answers while the others are gone. */
   private survivor: State | null = null;
   /** The state of the member beside the first shipper while it is cut off. It still believes in its leader. */
   private isolated: { state: State; shippers: readonly Shipper[] } | null = null;
-  private restored: State | null = null;
+  private restored: { state: State; backup: Backup } | null = null;
   private shippers: Shipper[] = [];
 
   constructor(seed: number) {
     this.store = new MemoryStore(STORE_KINDS[Math.floor(seed / 12) % STORE_KINDS.length]);
-    this.style = STYLES[seed % STYLES.length]!;
+    this.style = seed % 30 === 2 || seed % 30 === 5 || seed % 30 === 17 ? VAULT : STYLES[seed % STYLES.length]!;
     this.namesLeader = seed % 4 !== 0;
     Date.now = () => this.nowMs() + this.clockErrorMs;
     performance.now = () => this.elapsedMs;
@@ -91,15 +106,17 @@ export class SimulatedWorld implements World {
   }
 
   private get source(): any {
-    const { kind, keepsId } = this.style;
+    const { kind } = this.style;
     const revision = ({ keys }: State) => (kind === 'etcd' ? keys.length + 1 : null);
     return {
       kind,
       endpoints: ['m1'],
-      readAddresses: async () => ['m1:2380'],
+      readMembers: async () => [{ id: this.state.member, addresses: ['m1:2380'] }],
+      readClock: async () => (this.tellsTime ? Math.floor(this.nowMs() / 1000) * 1000 : null),
+      findRecordPlaces: async () => [this.place],
       ask: async (endpoint: string, _timeoutMs: number, isolated?: State | null) => {
         const [own, hasLeader] = [isolated ?? this.survivor ?? this.state, this.survivor === null];
-        const ids = { endpoint, memberId: 'm1', clusterId: keepsId ? 'c' : `c${this.clusters}`, problem: null };
+        const ids = { endpoint, memberId: own.member, clusterId: own.clusterId, problem: null };
         const position = { index: own.index, term: own.term, revision: revision(own) };
         return {
           ...ids,
@@ -111,8 +128,18 @@ export class SimulatedWorld implements World {
       withSnapshot: (work: any) => {
         this.elapsedMs++;
         const own = this.survivor ?? this.state;
-        const report = { ...own, state: { revision: revision(own) }, confState: { voters: ['m1'], learners: [] } };
-        const taken = { report, origin: {}, member: 'm1', takenAtMs: Date.now(), isCurrent: this.survivor === null };
+        const report = {
+          ...own,
+          state: { revision: revision(own) },
+          confState: { voters: [own.member], learners: [] },
+        };
+        const taken = {
+          report,
+          origin: {},
+          member: own.member,
+          takenAtMs: Date.now(),
+          isCurrent: this.survivor === null,
+        };
         return work(taken, () => [Buffer.from(JSON.stringify(own))]);
       },
     };
@@ -258,13 +285,59 @@ export class SimulatedWorld implements World {
     return claim;
   }
 
-  async replaceCluster(from: 'restored' | 'nothing', movesHost: boolean): Promise<void> {
-    const { index, term, keys } = from === 'restored' ? this.restored! : { index: 0, term: 1, keys: [] };
-    this.state = { ...(this.style.keepsIndex ? { index, term } : { index: 0, term: 1 }), keys: [...keys] };
+  private found(state: State): void {
+    this.state = structuredClone(state);
     this.log = [];
-    // Servers that found a cluster from the same settings get the same ids.
-    if (from === 'restored') this.clusters++;
     this.elect();
+  }
+
+  private drawIds(): Pick<State, 'clusterId' | 'member'> {
+    const number = ++this.clusters;
+    const { kind } = this.style;
+    return { clusterId: kind === 'consul' ? 'c1' : `c${number}`, member: kind === 'vault' ? 'm1' : `m${number}` };
+  }
+
+  /** Servers that found a cluster from the same settings get the same ids, except those of Vault. */
+  async createAgain(hasNewIds: boolean): Promise<boolean> {
+    const keepsIds = !hasNewIds && this.style.kind !== 'vault';
+    this.found({ ...this.state, index: 0, term: 1, keys: [], ...(!keepsIds && this.drawIds()) });
+    return keepsIds;
+  }
+
+  async rewind(hasRepository: boolean): Promise<() => Promise<void>> {
+    const [old, oldLog, { state, backup }] = [this.state, this.log, this.restored!];
+    const { kind: product } = this.style;
+    const record = async (kind: Descent['kind'], from: Descent['from'], to: State): Promise<void> => {
+      const { member, index } = to;
+      const facts = { format: 1, id: `run-${++this.clusters}`, kind, at: '', product, from } as const;
+      const descent = { ...facts, to: { members: [member], index, revision: null }, leavesEntries: true };
+      await recordOnHosts(hasRepository && this.clusters % 2 === 0 ? [] : [this.place], descent);
+      if (hasRepository) await recordInStore(async () => this.store, descent);
+    };
+    // Only etcd gets new ids. The others keep those in the settings of their host.
+    const rewound = { ...state, ...(product === 'etcd' ? this.drawIds() : { member: old.member }) };
+    await record('rewind', { members: [state.member], index: state.index, timeline: backup.timeline }, rewound);
+    this.found(rewound);
+    return async () => {
+      await record('undo', { members: [rewound.member], index: state.index }, old);
+      [this.state, this.log] = [old, oldLog];
+      this.elect();
+    };
+  }
+
+  setShipperClocks(errorMs: number): void {
+    for (const shipper of this.shippers) shipper.clockErrorMs = errorMs;
+  }
+
+  async replaceCluster(from: 'restored' | 'nothing', movesHost: boolean): Promise<void> {
+    const { keepsIndex, keepsId, kind } = this.style;
+    if (from === 'nothing') await this.createAgain(false);
+    else {
+      const { state } = this.restored!;
+      const { clusterId, member } = keepsId ? this.state : this.drawIds();
+      const ids = { member, clusterId: kind === 'vault' ? state.clusterId : clusterId };
+      this.found({ ...state, ...ids, ...(!keepsIndex && { index: 0, term: 1 }) });
+    }
     if (!movesHost) return;
     this.host++;
     await this.startShipper(0);
@@ -288,7 +361,7 @@ export class SimulatedWorld implements World {
     return chooseAroundDamage(this.store, target, (choice, damage) => this.replay(target, choice, damage)).catch(
       (error: unknown) => {
         if (!(error instanceof InspectorError)) throw error;
-        return { keys: null, error: error.message };
+        return { keys: null, error: error.message, ...(error instanceof ClockDoubtError && { offers: error.targets }) };
       },
     );
   }
@@ -316,7 +389,16 @@ export class SimulatedWorld implements World {
     }
     let last = target.until ?? backup.shippedTo;
     if (target.beforeMs !== undefined) {
-      const found = findEntriesBefore(marks, target.beforeMs);
+      const found = findEntriesBefore(marks, target.beforeMs, backup.doubts);
+      if (found.disputedTo !== null) {
+        const [from, to] = [found.last ?? result.index, found.disputedTo];
+        const sides = { from: Math.min(from, backup.lastIndex), to: Math.min(to, backup.lastIndex) };
+        throw new ClockDoubtError(target.beforeMs, {
+          ...sides,
+          isBounded: found.last !== null,
+          timeline: backup.timeline,
+        });
+      }
       last = found.last!;
       if (Math.min(found.doubtfulTo, backup.shippedTo) > last) findings.push(finding('time-imprecise', 'warn', ''));
     }
@@ -326,7 +408,7 @@ export class SimulatedWorld implements World {
       if (kind === 'command') result.keys.push(Buffer.from(data).toString());
     }
     if (result.index < last) throw new RefusedError('log-gap', `entry ${result.index + 1} is missing`, '');
-    this.restored = result;
+    this.restored = { state: result, backup };
     return { keys: result.keys, findings };
   }
 }

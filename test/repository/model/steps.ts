@@ -17,8 +17,15 @@ export type Step =
   | { kind: 'unmount'; count: number }
   /** The members discard their log. */
   | { kind: 'compact' }
+  /** With the product's own tools, which leave no record. */
   | { kind: 'restore-and-continue'; share: number; movesHost: boolean }
   | { kind: 'wipe'; count: number }
+  /** A cluster is founded under the same names and addresses, and may soon be larger than the old one. */
+  | { kind: 'create-again'; count: number; hasNewIds: boolean }
+  /** `recover run`, with or without the repository, while any shipper goes on running. */
+  | { kind: 'rewind'; share: number; count: number; hasRepository: boolean; isUndone: boolean }
+  /** The clock of the running shippers is wrong while the cluster takes writes, and may be corrected afterwards. */
+  | { kind: 'wrong-clock'; clockErrorMs: number; count: number; isCorrected: boolean }
   | { kind: 'override' }
   | { kind: 'lose'; share: number; folder: 'snapshots' | 'log' }
   | { kind: 'put-back' }
@@ -68,9 +75,29 @@ export function drawSteps(seed: number): Step[] {
     return (weighted.find(([weight]) => (left -= weight) < 0) ?? weighted[0]!)[1]();
   };
   const first: Step = often(0.7) ? { kind: 'follow', clockErrorMs: 0 } : { kind: 'save', clockErrorMs: 0 };
-  return [
+  const steps: Step[] = [
     { kind: 'write', count: often(0.3) ? 0 : 1 + below(30) },
     first,
     ...Array.from({ length: 8 + below(17) }, draw),
   ];
+  return seed % 5 < 3 ? addSecondEvents(steps, chance(seed + 0x5ec0d)) : steps;
+}
+
+/** These are drawn apart from the others, so that the remaining seeds keep the sequences in which they once failed. */
+function addSecondEvents(steps: readonly Step[], random: () => number): Step[] {
+  const below = (limit: number): number => Math.floor(random() * limit);
+  const often = (share: number): boolean => random() < share;
+  const draw = (): Step[] => {
+    const which = random();
+    if (which < 0.2) return [{ kind: 'create-again', count: below(60), hasNewIds: often(0.5) }];
+    if (which < 0.6)
+      return [{ kind: 'rewind', share: random(), count: below(40), hasRepository: often(0.7), isUndone: often(0.25) }];
+    const clockErrorMs = (often(0.5) ? 1 : -1) * [8000, 40_000, 3_600_000][below(3)]!;
+    return [
+      { kind: 'wrong-clock', clockErrorMs, count: 1 + below(20), isCorrected: often(0.7) },
+      { kind: 'write', count: 1 + below(5) },
+      { kind: 'restore-before', share: 1 - random() / 3 - 1e-9 },
+    ];
+  };
+  return steps.flatMap((step, at) => (at > 0 && often(0.2) ? [step, ...draw()] : [step]));
 }

@@ -4,7 +4,9 @@ import type { Target } from '../../../src/engine/workflows/repository/history/ta
 import type { ObjectStore } from '../../../src/engine/workflows/repository/object-store.ts';
 
 /** The keys that a restored server has, in the order in which they were written, or the error that ended the restore. */
-export type Restored = { keys: string[]; findings: readonly Finding[] } | { keys: null; error: string };
+export type Restored =
+  | { keys: string[]; findings: readonly Finding[] }
+  | { keys: null; error: string; offers?: readonly Target[] };
 
 /** `complete` means that the tool has reported that the repository holds all that the cluster has. */
 export type Outcome = 'complete' | 'refused' | 'failed';
@@ -43,6 +45,11 @@ export interface World {
    * @param movesHost The shipper that is running then loses its member, and another one has to take over.
    */
   replaceCluster(from: 'restored' | 'nothing', movesHost: boolean): Promise<void>;
+  /** Founds an empty cluster under the same names. Returns whether it has the ids of the one before. */
+  createAgain?(hasNewIds: boolean): Promise<boolean>;
+  /** Replaces the cluster with the state that the last restore gave, as `recover run` does. Returns its undo. */
+  rewind?(hasRepository: boolean): Promise<() => Promise<void>>;
+  setShipperClocks?(errorMs: number): void;
   /** @param failsAt The number of changes after which it is interrupted. */
   prune(retention: Retention, failsAt: number): Promise<void>;
   /** Removes objects, also from a protected bucket. By default, the store does that. */

@@ -99,6 +99,8 @@ export interface BackupFacts {
   readonly flag: '--snapshot' | '--repo';
   /** Set if the operator has named a point to go back to. It completes "its state ". */
   readonly point?: string | undefined;
+  /** The members of all clusters that the repository holds, or that were restored from those. */
+  readonly kin?: readonly string[];
   /** The last entry that the log of the repository proves committed, or 0. */
   readonly shippedTo: number;
   /** Absent if the snapshot does not say when it was taken. */

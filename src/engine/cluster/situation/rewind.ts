@@ -2,7 +2,6 @@
 import { RefusedError } from '../../errors.ts';
 import { showList } from '../../model/measure-words.ts';
 import { quorumOf } from '../../model/raft.ts';
-import { hostOf } from '../../system/route.ts';
 import { type StatedLoss, worstLoss } from '../verdicts.ts';
 import { mayHaveFiles } from '../view.ts';
 import { type Draft, names } from './decision.ts';
@@ -25,8 +24,8 @@ export function rewind(
 ): Draft {
   const serving = clusters.filter((cluster) => !isUnused(cluster));
   const strangers = serving.filter(({ list }) =>
-    isForeign(
-      backup.snapshot,
+    isUnrelated(
+      backup,
       list.members.map(({ id }) => id),
     ),
   );
@@ -35,16 +34,14 @@ export function rewind(
       `The backup shares no server with cluster ${list.clusterId}. Unless that was restored, or got all its members anew since, the repository is that of another cluster`,
   );
   const refusal =
-    refuseOtherVoters(notes, serving) ??
-    refuseServing(notes, serving, doubts) ??
-    refuseStranger(notes, backup, strangers);
+    refuseOtherVoters(notes, serving) ?? refuseServing(notes, serving, doubts) ?? refuseStranger(notes, strangers);
   if (refusal !== null) return notes.conflict(refusal);
   notes.risks.push(...doubts.map((doubt) => `${doubt}.`));
 
   notes.discard(clusters.flatMap(({ hosts }) => hosts));
   const disks = notes.read(notes.hosts).filter((disk) => !isBlank(disk));
   const holders = disks.map(({ host }) => host);
-  if (isForeign(backup.snapshot, serversOn(disks))) return notes.foreignSnapshot(backup, holders);
+  if (isUnrelated(backup, serversOn(disks))) return notes.foreignSnapshot(backup, holders);
   const witness = disks.find((disk) => votersOn(disk).length > 0);
   if (witness !== undefined) checkOtherVoters(notes, witness);
 
@@ -84,22 +81,17 @@ function refuseServing(
   );
 }
 
-/** A restore gives the members new ids at their old addresses. A pod or a container has a new address too. */
-function refuseStranger(notes: Deliberation, { snapshot }: BackupFacts, strangers: readonly ServingCluster[]) {
-  const { workload, areContained } = notes.facts;
-  const machines = Object.values(snapshot.peerAddresses ?? {})
-    .flat()
-    .map(hostOf);
-  if (machines.length === 0 || workload !== undefined || areContained === true || notes.isOverridden('other-cluster'))
-    return null;
-  const stranger = strangers.find(
-    ({ list }) => !list.members.some(({ addresses }) => addresses.some((each) => machines.includes(hostOf(each)))),
-  );
-  if (stranger === undefined) return null;
+/** A restore gives the members new ids, and the repository knows those. */
+function isUnrelated({ snapshot, kin = [] }: BackupFacts, servers: readonly string[]): boolean {
+  return isForeign(snapshot, servers) && !servers.some((id) => kin.includes(id));
+}
+
+function refuseStranger(notes: Deliberation, [stranger]: readonly ServingCluster[]): RefusedError | null {
+  if (stranger === undefined || notes.isOverridden('other-cluster')) return null;
   return new RefusedError(
     'other-cluster',
-    `the backup is of a cluster on ${showList([...new Set(machines)])}, and shares no server with the one on ${showList(names(stranger.hosts))}`,
-    'Check --repo and the hosts. If that cluster has moved to these hosts, add --override other-cluster',
+    `the repository knows no server of the cluster on ${showList(names(stranger.hosts))}, and has no record that it was restored from there`,
+    'Check --repo and the hosts. If the backup is to replace that cluster all the same, add --override other-cluster',
   );
 }
 

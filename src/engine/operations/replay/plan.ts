@@ -11,6 +11,7 @@ import type { Product } from '../../products/product.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { type ComparedMember, compareOrigin } from '../snapshot/against.ts';
 import { verifyOne } from '../snapshot/one-snapshot.ts';
+import { ClockDoubtError } from './clock-doubt.ts';
 import { mergeSources, otherHistory, refuseDoubt } from './proof.ts';
 import { identifyProduct, type SnapshotSource } from './sources.ts';
 import { copyEntry, type EntryStream, type LogSource, type TimeMark } from './stream.ts';
@@ -90,7 +91,7 @@ export interface Replay {
 
 /**
  * Decides which entries are applied to a snapshot. It starts no server and writes nothing.
- * @throws {RefusedError} `other-history`, `log-gap`, `snapshot-too-late`, `no-times`, `history-unproven`, or a rule of the product.
+ * @throws {RefusedError} `other-history`, `log-gap`, `snapshot-too-late`, `no-times`, `clock-in-doubt`, `history-unproven`, or a rule of the product.
  */
 export async function planReplay(sources: ReplaySources, options: ReplayOptions): Promise<Replay> {
   const { snapshot, members } = sources;
@@ -229,7 +230,17 @@ function findTime(
   findings: Finding[],
 ) {
   const after = snapshot.report.index ?? 0;
-  const { last, doubtfulTo } = findEntriesBefore(readMarks(stream, [snapshot], rules, after), timeMs);
+  const { doubts, timeline } = stream.sources.find((source) => source.doubts !== undefined) ?? {};
+  const { last, doubtfulTo, disputedTo } = findEntriesBefore(
+    readMarks(stream, [snapshot], rules, after),
+    timeMs,
+    doubts,
+  );
+  if (disputedTo !== null) {
+    const reach = stream.reachFrom(after);
+    const [from, to] = [Math.min(last ?? after, reach), Math.min(disputedTo, reach)];
+    throw new ClockDoubtError(timeMs, { from, to, isBounded: last !== null, timeline });
+  }
   if (last === null && doubtfulTo <= after) return after - 1;
   const doubtful = { from: (last ?? after) + 1, to: Math.min(doubtfulTo, stream.lastKnown) };
   // Falling back to the snapshot would silently drop the whole log.

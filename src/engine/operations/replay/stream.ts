@@ -10,6 +10,7 @@ import {
   quorumOf,
   type Term,
 } from '../../model/raft.ts';
+import type { ClockDoubt } from './clock-doubt.ts';
 
 /** All entries up to `index` were written no later than `atMs`. */
 export interface TimeMark {
@@ -35,6 +36,9 @@ export interface LogSource {
     readonly index: LogIndex | null;
   } | null;
   readonly marks: readonly TimeMark[];
+  /** Where a repository knows that the clocks disagreed, and its timeline if it has several. */
+  readonly doubts?: readonly ClockDoubt[];
+  readonly timeline?: number | undefined;
   /** In index order. Entries that cannot be read are left out. */
   entries(range: EntryRange): Iterable<ReplicatedEntry>;
 }

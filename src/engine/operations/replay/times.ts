@@ -1,5 +1,6 @@
 import type { ReplayRules } from '../../disk/replay.ts';
 import type { LogIndex } from '../../model/raft.ts';
+import { type ClockDoubt, FALL_MS, widenTime } from './clock-doubt.ts';
 import type { SnapshotSource } from './sources.ts';
 import type { EntryStream, TimeMark } from './stream.ts';
 
@@ -47,20 +48,37 @@ export function* readMarks(
   yield* outside.reverse();
 }
 
-/**
- * Turns a time into two bounds. Entries up to `last` were written before it, those after `doubtfulTo` were not, and
- * nothing shows on which side the ones between them fall. A clock can step back, so the first later time ends the search.
- */
+export interface EntriesBefore {
+  /** The entries up to this one were written before the time, by every clock. */
+  readonly last: LogIndex | null;
+  /** Those after this one were not, and nothing shows on which side the ones between them fall. */
+  readonly doubtfulTo: LogIndex;
+  /** Set if the clocks disagree. It is the last entry that one of them puts before the time. */
+  readonly disputedTo: LogIndex | null;
+}
+
+/** Turns a time into entries. It reads all marks, because a time that falls again puts the earlier ones in doubt. */
 export function findEntriesBefore(
   marks: Iterable<Mark>,
   timeMs: number,
-): { last: LogIndex | null; doubtfulTo: LogIndex } {
-  let last: LogIndex | null = null;
+  doubts: readonly ClockDoubt[] = [],
+): EntriesBefore {
+  let [last, disputedTo] = [null as LogIndex | null, null as LogIndex | null];
+  let crossing: { readonly doubtfulTo: LogIndex; readonly lowMs: number } | null = null;
+  const reachedMs = { entry: -Infinity, backup: -Infinity, file: -Infinity };
+  // The time of an entry is that of the servers, so the other clock is on the other side.
+  const mirrored = doubts.map((doubt) => ({ ...doubt, earlierMs: doubt.laterMs, laterMs: doubt.earlierMs }));
   for (const { index, atMs, isExact, source } of marks) {
-    if (atMs < timeMs) last = index;
-    else if (isExact === true) return { last, doubtfulTo: source === 'entry' ? index - 1 : index };
+    const { lowMs, highMs } = widenTime(source === 'entry' ? mirrored : doubts, index, atMs);
+    const hasFallen = isExact === true && highMs < Math.max(reachedMs[source], crossing?.lowMs ?? -Infinity) - FALL_MS;
+    if (crossing !== null) {
+      if (hasFallen && lowMs < timeMs) disputedTo = index;
+    } else if (highMs < timeMs && !hasFallen) [last, disputedTo] = [index, null];
+    else if (lowMs < timeMs) disputedTo = index;
+    else if (isExact === true) crossing = { doubtfulTo: source === 'entry' ? index - 1 : index, lowMs };
+    reachedMs[source] = Math.max(reachedMs[source], lowMs);
   }
-  return { last, doubtfulTo: Infinity };
+  return { last, doubtfulTo: crossing?.doubtfulTo ?? Infinity, disputedTo: disputedTo === last ? null : disputedTo };
 }
 
 export function boundTimes(marks: Iterable<Mark>, indexes: Iterable<LogIndex>): Map<LogIndex, TimeBounds> {

@@ -118,6 +118,8 @@ const product: Product = {
     loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
     openStatusReader: async (connection, ask) =>
       (await import('./live/status-reader.ts')).openStatusReader(connection, ask),
+    readClock: async (...asked) => (await import('./live/status-reader.ts')).readClock(...asked),
+    clusterIdFrom: 'settings',
     logIn: null,
   },
   connect: async (connection) => (await import('./live/native-cluster.ts')).openNativeCluster(connection),

@@ -114,6 +114,8 @@ const product: Product = {
     loadKeyRules: async () => (await import('./data/keys.ts')).keyRules,
     loadReplayRules: async () => (await import('./data/replay.ts')).replayRules,
     openStatusReader: async (connection) => (await import('./live/status-reader.ts')).openStatusReader(connection),
+    readClock: async (...asked) => (await import('./live/http-api.ts')).readClock(...asked),
+    clusterIdFrom: 'members',
     omitted: {
       what: 'keys of the v2 API',
       isHeld: async (connection, timeoutMs) => (await import('./data/v2-keys.ts')).servesV2Keys(connection, timeoutMs),

@@ -38,6 +38,8 @@ function product(name: HashicorpKind, title: string): Product {
       loadReplayRules: async () => (await import('./data/replay.ts')).replayRules(name),
       openStatusReader: async (connection) =>
         (await import('./live/status-reader.ts')).openStatusReader(name, connection),
+      readClock: async (...asked) => (await import('./live/status-reader.ts')).readClock(name, ...asked),
+      clusterIdFrom: name === 'vault' ? 'data' : 'settings',
       logIn:
         name === 'vault'
           ? async (connection, login) => (await import('./live/vault-token.ts')).logIn(connection, login)

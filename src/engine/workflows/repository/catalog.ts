@@ -3,6 +3,7 @@ import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { countsRevisions } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { readCleared } from './cleared.ts';
+import { readClockNotes } from './clock-notes.ts';
 import { type Damage, readDamage } from './damage.ts';
 import { FORMAT_MARK } from './format-mark.ts';
 import { isExpired, LogSummary } from './history/logs.ts';
@@ -84,6 +85,7 @@ async function readContents(store: ObjectStore, given: Damage | undefined, isWho
   const summary = new LogSummary(
     records.map(({ index }) => index),
     expired,
+    await readClockNotes(store),
   );
   const [firstSnapshot = ''] = sizes.keys();
   const listing = listWholeLog(store, {

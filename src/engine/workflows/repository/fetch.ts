@@ -12,7 +12,7 @@ import type { LogSource } from '../../operations/replay/stream.ts';
 import { readExistingCatalog } from './catalog.ts';
 import type { Damage, DamagedObject } from './damage.ts';
 import { decryptWith, type Transform } from './encryption.ts';
-import { type Choice, chooseRestore, describePoint, type Target } from './history/target.ts';
+import { type Choice, chooseRestore, describePoint, nameTimeline, type Target } from './history/target.ts';
 import type { Backup, Point, Catalog } from './history/types.ts';
 import { LogFile } from './log-file.ts';
 import type { ObjectStore } from './object-store.ts';
@@ -86,7 +86,10 @@ export function fetchBackup(
         origin: { catalog, backup },
         snapshot: result.snapshot,
         stored: { bytes: backup.record.bytes, sha256: backup.record.sha256 },
-        shipped: await fetchLog(store, backup, result.decrypt, directory, options, damage),
+        shipped: {
+          ...(await fetchLog(store, backup, result.decrypt, directory, options, damage)),
+          timeline: nameTimeline(catalog, backup),
+        },
         complete: { index: backup.lastIndex, atMs: backup.lastMs },
         knownEnd: { index: end.index, atMs: end.atMs },
         findings: [...choice.findings, ...warnings],
@@ -156,7 +159,7 @@ export function requireNewest(
   target: Target,
 ): Finding[] {
   const lost = findings.find(({ rule }) => rule === 'earlier-history' && target.timeline === undefined);
-  const flags = { until: reached, timeline: origin.catalog.timelines.length > 1 ? origin.backup.timeline : undefined };
+  const flags = { until: reached, timeline: nameTimeline(origin.catalog, origin.backup) };
   if (wantsNewest(target) && lost !== undefined)
     throw new ShortfallError(`the newest timeline cannot be restored: ${lost.message}`, flags);
   if (wantsNewest(target) && reached < knownEnd.index)
@@ -271,5 +274,10 @@ async function fetchLog(
     log.append(segment, content);
     options.progress?.(0, 0, `the log up to entry ${segment.tip.index} of ${backup.lastIndex}`);
   }
-  return log.toSource({ label: store.location, commitFloor: backup.shippedTo, marks: [...log.marks()] });
+  return log.toSource({
+    label: store.location,
+    commitFloor: backup.shippedTo,
+    marks: [...log.marks()],
+    doubts: backup.doubts,
+  });
 }

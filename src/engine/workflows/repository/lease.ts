@@ -18,6 +18,16 @@ export const RENEW_MS = 5000;
 const READ_BACK = z.object({ atMs: z.number(), nextAtMs: z.number(), limitMs: z.number() });
 export type ReadBackPromise = z.output<typeof READ_BACK>;
 
+const WAITING = z.object({
+  host: z.string(),
+  ...PROCESS_MARK.shape,
+  expiresAtMs: z.number(),
+  clockAheadMs: z.number().optional(),
+  message: z.string(),
+  hint: z.string(),
+});
+export type WaitingShipper = z.output<typeof WAITING>;
+
 const LEASE = z.object({
   id: z.string(),
   host: z.string(),
@@ -33,6 +43,10 @@ const LEASE = z.object({
   readBack: READ_BACK.optional(),
   /** Set while its proofs cover only a part of the writes. It says why, and what would change that. */
   doubt: z.object({ message: z.string(), hint: z.string() }).optional(),
+  /** Set while the clock of its holder disagrees with the servers'. */
+  clockAheadMs: z.number().optional(),
+  /** Added to a lease that has ended by a shipper that runs, and cannot work. It claims nothing. */
+  waiting: WAITING.optional(),
 });
 
 type LeaseRecord = z.output<typeof LEASE>;
@@ -76,10 +90,21 @@ export async function isShipping(store: ObjectStore): Promise<boolean> {
 
 export async function readHeldLease(store: ObjectStore): Promise<LeaseRecord | null> {
   const lease = await readLease(store);
-  return lease !== null && !hasEnded(lease) && Date.now() < lease.expiresAtMs ? lease : null;
+  return lease !== null && !hasEnded(lease) && Date.now() < findExpiry(lease) ? lease : null;
 }
 
-interface LeaseOptions extends Pick<LeaseRecord, 'readBack' | 'doubt'> {
+/** The shipper that runs without the lease, because it cannot work. */
+export async function readWaitingShipper(store: ObjectStore): Promise<WaitingShipper | null> {
+  const { waiting } = (await readLease(store)) ?? {};
+  return waiting !== undefined && !isGone(waiting) && Date.now() < findExpiry(waiting) ? waiting : null;
+}
+
+/** The reader may have the clock of the writer or that of the servers, so the later of the two counts. */
+function findExpiry({ expiresAtMs, clockAheadMs = 0 }: Pick<LeaseRecord, 'expiresAtMs' | 'clockAheadMs'>): number {
+  return expiresAtMs - Math.min(0, clockAheadMs);
+}
+
+interface LeaseOptions extends Pick<LeaseRecord, 'readBack' | 'doubt' | 'clockAheadMs'> {
   readonly isReleased?: boolean;
   readonly isYielding?: boolean;
   /** Asked if another shipper yields. */
@@ -116,7 +141,7 @@ export class Lease {
    */
   async write(
     shipped: Shipped | null,
-    { isReleased, isYielding, canProve, readBack, doubt }: LeaseOptions = {},
+    { isReleased, isYielding, canProve, readBack, doubt, clockAheadMs }: LeaseOptions = {},
   ): Promise<boolean> {
     const found = await this.objects.read();
     const isOwn = found?.id === this.id;
@@ -135,12 +160,23 @@ export class Lease {
       shipped: (isOwn ? shipped : null) ?? found?.shipped ?? null,
       readBack: (isOwn ? readBack : undefined) ?? found?.readBack,
       doubt,
+      clockAheadMs,
     };
     const endsAt = performance.now() + LEASE_MS;
     await this.objects.write(lease);
     this.readBack = lease.readBack ?? null;
     this.seen = { renewal: identifyRenewal(lease), endsAt };
     return isUnchanged && isHeld;
+  }
+
+  /** Says why this shipper does not take the lease, or with null that it has stopped. It leaves a held lease alone. */
+  async noteWaiting(reason: Pick<WaitingShipper, 'message' | 'hint' | 'clockAheadMs'> | null): Promise<void> {
+    const found = await this.objects.read();
+    if (found === null || this.isHeld(found)) return;
+    const own = { host: os.hostname(), ...markThisProcess() };
+    if (reason === null && (found.waiting?.host !== own.host || found.waiting.pid !== own.pid)) return;
+    const waiting = reason === null ? undefined : { ...own, expiresAtMs: Date.now() + LEASE_MS, ...reason };
+    await this.objects.write({ ...found, waiting });
   }
 
   /** False if another shipper has taken over, or the repository is gone or was replaced by an older copy of itself. */
@@ -166,7 +202,7 @@ export class Lease {
   private isHeld(found: LeaseRecord): boolean {
     const renewal = identifyRenewal(found);
     if (renewal !== this.seen?.renewal) {
-      const claimedMs = found.expiresAtMs - Date.now();
+      const claimedMs = findExpiry(found) - Date.now();
       const firstMs = claimedMs > LEASE_MS + SKEW_MS ? 0 : Math.min(claimedMs, LEASE_MS);
       this.seen = { renewal, endsAt: performance.now() + (this.seen === null ? firstMs : LEASE_MS) };
     }

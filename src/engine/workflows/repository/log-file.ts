@@ -41,7 +41,7 @@ export class LogFile {
       if (this.timesMs[at + 1] !== atMs) yield { index: this.tips[at] ?? 0, atMs, isExact: true };
   }
 
-  toSource(facts: Pick<LogSource, 'label' | 'commitFloor' | 'marks'>): LogSource {
+  toSource(facts: Pick<LogSource, 'label' | 'commitFloor' | 'marks' | 'doubts'>): LogSource {
     return { ...facts, isAllCommitted: true, snapshots: [], ballot: null, entries: (range) => this.entries(range) };
   }
 

@@ -3,6 +3,7 @@ import zlib from 'node:zlib';
 import { CorruptDataError } from '../../errors.ts';
 import { readTar } from '../../formats/archives/tar.ts';
 import type { LogIndex } from '../../model/raft.ts';
+import { widenTime } from '../../operations/replay/clock-doubt.ts';
 import { inParallel } from '../../system/parallel.ts';
 import type { Damage, DamagedObject } from './damage.ts';
 import { type Transform, transformBytes, UNCHANGED } from './encryption.ts';
@@ -124,7 +125,7 @@ export async function openSegment(store: ObjectStore, object: StoredSegment, dec
  */
 export async function* readLog(
   store: ObjectStore,
-  { history, record, logFrom, lastIndex, shippedTo }: Backup,
+  { history, record, logFrom, lastIndex, shippedTo, doubts }: Backup,
   decrypt: Transform,
   { until = Infinity, beforeMs = Infinity, hasOtherLogs = false }: Target,
   known: Damage = new Map(),
@@ -167,8 +168,7 @@ export async function* readLog(
       for (const inner of await unpackSegments(store, result, decrypt)) {
         const { segment } = inner;
         if (segment.tip.index < next) continue;
-        if (segment.atMs > lateMs) return;
-        if (segment.atMs >= beforeMs) lateMs = segment.atMs;
+        if (lateMs !== Infinity && segment.atMs !== lateMs) return;
         const content = await openSegment(store, inner, decrypt).catch((error: unknown) => {
           throw error instanceof DamagedObjectError ? damaged(store, outer, error.problem) : error;
         });
@@ -176,6 +176,8 @@ export async function* readLog(
         next = segment.tip.index + 1;
         if (segment.tip.index > until) return;
       }
+      // A joined object is read to its end, because a time inside it may fall again.
+      if (widenTime(doubts, outer.tip.index, outer.atMs).lowMs >= beforeMs) lateMs = outer.atMs;
     }
     if (!shouldListAgain()) return;
   }

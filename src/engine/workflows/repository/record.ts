@@ -22,6 +22,10 @@ export const SHIPPED = z.object({
   revision: z.int().optional(),
   /** Set while the shipper is behind or has no proof. Writes after this time may be missing, whatever the segments say. */
   provenToMs: z.number().optional(),
+  /** The member that gave the last proof. It may have joined after the last snapshot. */
+  member: z.string().optional(),
+  /** Set if the shipper's clock disagreed with the servers' at that proof. It is negative for one that was behind. */
+  clockAheadMs: z.number().optional(),
 });
 export type Shipped = z.output<typeof SHIPPED>;
 
@@ -60,17 +64,25 @@ export const RECORD = z.object({
   needs: z.array(z.string()).optional(),
   /** Changes with the keys that unseal it. */
   sealId: z.string().optional(),
+  /** Set if the clock that dated it disagreed with the servers'. */
+  clockAheadMs: z.number().optional(),
+  /** The ids of the records of descent that were known when it was taken. They admit no further cluster. */
+  settles: z.array(z.string()).optional(),
 });
 
 /** Describes a stored snapshot. It is written after the snapshot and removed before it. */
 export type SnapshotRecord = z.output<typeof RECORD>;
 
-/** Says that a cluster was refused because it had started again without its data. */
+/** Says that a cluster was refused because nothing showed that it comes from the one in the repository. */
 export const REFUSAL = {
   name: 'refusal.json',
   schema: z.object({
     refusedAt: z.iso.datetime(),
     clusterId: z.string().nullable(),
+    /** Its members. Versions up to 0.5.0 do not record them. */
+    members: z.array(z.string()).optional(),
+    /** The records of descent that were known and did not lead to it. It cannot grow into one of them. */
+    passedOver: z.array(z.string()).optional(),
     /** The entry at which the refused cluster was. */
     foundIndex: count,
     /** Where the repository ended. */

@@ -1,19 +1,21 @@
 import crypto from 'node:crypto';
-import { RefusedError, UnreachableError } from '../../errors.ts';
+import { InspectorError, RefusedError, UnreachableError } from '../../errors.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
-import { SEE_MEMBERS, unlessFailed } from '../../live/failures.ts';
+import { resultOrError, SEE_MEMBERS, unlessFailed } from '../../live/failures.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import { showTime } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import { type DownloadedSnapshot, warnIfUnconfirmed } from '../../operations/snapshot/save.ts';
 import { readCatalog } from './catalog.ts';
+import { CheckedClock, warnOfClock } from './checked-clock.ts';
+import { type FoundDescents, readDescents } from './descent.ts';
 import { chooseRecipients, type EncryptionChoice } from './encryption-choice.ts';
 import { encryptTo } from './encryption.ts';
 import { type Admitted, judgeSnapshot } from './history/admission.ts';
 import { describeUnplaced } from './history/findings.ts';
-import { mayBeRefused, type Observed, type Placement } from './history/placement.ts';
+import { listOpenDescents, listSettled, mayBeRefused } from './history/kinship.ts';
+import type { Observed, Placement } from './history/placement.ts';
 import { describePoint } from './history/target.ts';
-import type { Catalog, Timeline } from './history/types.ts';
+import type { Catalog } from './history/types.ts';
 import { isShipping } from './lease.ts';
 import type { Chunks, ObjectStore } from './object-store.ts';
 import {
@@ -21,14 +23,13 @@ import {
   nameByTime,
   nameHistory,
   recordName,
-  type Refusal,
   REFUSAL,
   type SnapshotRecord,
   SNAPSHOTS,
   tagCluster,
   writeJson,
 } from './record.ts';
-import { writeReplaceable } from './replaceable.ts';
+import { describeRefusal, refuseCluster } from './refusal.ts';
 import { type BackedUpCluster, STATUS_MS } from './source.ts';
 
 export interface SaveOptions {
@@ -38,11 +39,17 @@ export interface SaveOptions {
   readonly progress?: Progress;
   /** Stores nothing that no majority has confirmed. A shipper never does. */
   readonly mustBeConfirmed?: boolean;
-  /**
-   * Set by a shipper, whose snapshot then begins a history. It checks the snapshot against its member, and returns
-   * whether that member has committed other entries than the repository holds.
-   */
-  readonly compareWithMember?: (snapshot: DownloadedSnapshot, catalog: Catalog) => Promise<boolean>;
+  /** Set by a shipper, whose snapshot then begins a history. */
+  readonly log?: ShippedLog;
+}
+
+/** The log of the member that a shipper reads. */
+export interface ShippedLog {
+  /** Whether the shipper has been shipping to this repository until now. */
+  readonly wasFollowed: boolean;
+  /** @throws {RefusedError} `other-history`, if the member is not of the cluster of the snapshot. */
+  check(snapshot: DownloadedSnapshot): Promise<void>;
+  compare(catalog: Catalog): Promise<Pick<Observed, 'hasDiverged' | 'sharesEntries'>>;
 }
 
 export interface SavedSnapshot {
@@ -67,30 +74,36 @@ export async function saveToRepository(
   const recipients = chooseRecipients(catalog, options.recipients);
   const isPlainByChoice = recipients.length === 0 && wasDecided(catalog, options);
   const encrypt = await encryptTo(recipients);
-  const isGuarded = !options.overrides.includes('other-cluster');
-  const isShipper = options.compareWithMember !== undefined;
+  const isShipper = options.log !== undefined;
   const askAll = () => Promise.all(source.endpoints.map((endpoint) => source.ask(endpoint, STATUS_MS)));
-  const [addresses, earlier] = await Promise.all([source.readAddresses(), askAll()]);
-  if (isGuarded) upholdRefusal(catalog, earlier);
+  // So do the records of descent, which only a snapshot that is taken after them can settle.
+  const reading = readDescents(store, await source.findRecordPlaces?.());
+  const [members, earlier, found] = await Promise.all([source.readMembers(), askAll(), reading]);
+  const addresses = members.flatMap((member) => member.addresses);
+  if (!options.overrides.includes('other-cluster')) await upholdRefusal(catalog, found, earlier, options.log);
+  const clock = new CheckedClock();
+  await clock.compare(
+    source,
+    earlier.find(({ isLeader }) => isLeader) ?? earlier.find(({ state }) => state === 'serving'),
+  );
 
   const askedAt = new Date(Date.now()).toISOString();
   return source.withSnapshot(async (taken, read) => {
     if ((isShipper || options.mustBeConfirmed === true) && !taken.isCurrent)
       throw new UnreachableError(`no majority has confirmed the snapshot of ${taken.memberName}`, SEE_MEMBERS);
+    const { aheadMs } = clock.read();
     const states = await askAll();
     const facts = describeCluster(source, taken, [...states, ...earlier], addresses);
-    const observed: Observed = {
+    const seen: Observed = {
       ...facts,
       isCurrent: taken.isCurrent,
       applied: findApplied(states, taken, catalog),
       beginsHistory: isShipper,
       hasDiverged: false,
+      sharesEntries: false,
       isShipping: !isShipper && (await isShipping(store)),
     };
-    // An empty cluster is refused for that reason, also if the shipper's own member is not part of it.
-    await admit(store, catalog, observed, isGuarded);
-    const hasDiverged = (await options.compareWithMember?.(taken, catalog)) ?? false;
-    const admitted = await admit(store, catalog, { ...observed, hasDiverged }, isGuarded);
+    const admitted = await admit(store, { catalog, found }, { taken, seen }, options);
     const { clusterId, placement } = admitted;
     const { relation, ...place } = placement;
 
@@ -113,6 +126,8 @@ export async function saveToRepository(
       completeAt: taken.isCurrent ? askedAt : null,
       needs: (taken.report.needs ?? []).map(({ detail }) => detail),
       sealId: taken.origin.sealId,
+      ...(aheadMs !== 0 && { clockAheadMs: aheadMs }),
+      ...(taken.isCurrent && relation !== 'unplaced' && settleDescents(catalog, found)),
       ...(isShipper && catalog.contents.shipped !== null && { previous: catalog.contents.shipped }),
     };
     await writeJson(store, recordName(record), record);
@@ -121,17 +136,47 @@ export async function saveToRepository(
       record,
       taken,
       relation,
-      findings: [...warnIfUnconfirmed(taken), ...explainPlacement(catalog, record, relation)],
+      findings: [
+        ...warnIfUnconfirmed(taken),
+        ...explainPlacement(catalog, record, relation),
+        ...describeUnusable(catalog, found),
+        ...warnOfClock(aheadMs),
+      ],
     };
   });
 }
 
-/** @throws {RefusedError} `other-cluster`. */
-async function admit(store: ObjectStore, catalog: Catalog, observed: Observed, isGuarded: boolean): Promise<Admitted> {
-  const judged = judgeSnapshot(catalog, observed, isGuarded);
-  if (judged.verdict === 'stranger') throw refuseStranger(store, judged.known);
-  if (judged.verdict === 'emptied') throw describeRefusal(await storeRefusal(store, judged.newest, observed));
+/** @throws {RefusedError} `other-cluster`, or as `ShippedLog.check`. */
+async function admit(
+  store: ObjectStore,
+  { catalog, found }: { catalog: Catalog; found: FoundDescents },
+  { taken, seen }: { taken: DownloadedSnapshot; seen: Observed },
+  { overrides, log }: SaveOptions,
+): Promise<Admitted> {
+  // A log that is not of this cluster is no evidence. An empty cluster is refused as such all the same.
+  const misfit = await resultOrError(log?.check(taken) ?? Promise.resolve());
+  if (misfit instanceof InspectorError && !(misfit instanceof RefusedError)) throw misfit;
+  const observed = { ...seen, ...(misfit === undefined && (await log?.compare(catalog))) };
+  const judged = judgeSnapshot(catalog, observed, found.descents, !overrides.includes('other-cluster'));
+  if (judged.verdict !== 'admitted')
+    throw await refuseCluster(store, catalog, found, { ...judged, observed, endsShipping: log?.wasFollowed === true });
+  if (misfit instanceof InspectorError) throw misfit;
   return judged;
+}
+
+/** Each record carries the whole list, because the earlier ones are pruned. */
+function settleDescents(catalog: Catalog, { descents, unusable }: FoundDescents): { settles?: string[] } {
+  const settles = new Set([...listSettled(catalog), ...[...descents, ...unusable].flatMap(({ id }) => id ?? [])]);
+  return settles.size === 0 ? {} : { settles: [...settles] };
+}
+
+/** A record is reported until it is settled. A host that has not answered matters only for a refusal. */
+function describeUnusable(catalog: Catalog, { unusable }: FoundDescents): Finding[] {
+  const settled = listSettled(catalog);
+  const fix = 'The snapshot is stored without it';
+  return unusable
+    .filter(({ id = '', isUnread }) => isUnread !== true && !settled.has(id))
+    .map(({ problem }) => finding('descent-unusable', 'warn', problem, { fix }));
 }
 
 /** Says which cluster a snapshot is of, and how far that had come. */
@@ -203,38 +248,21 @@ function explainPlacement({ timelines: [newest] }: Catalog, record: SnapshotReco
   return [finding('history-replaced', 'warn', message, { fix })];
 }
 
-function refuseStranger({ location }: ObjectStore, known: SnapshotRecord): RefusedError {
-  return new RefusedError(
-    'other-cluster',
-    `${location} holds the backups of the ${known.product} cluster ${known.clusterId ?? `of ${known.members.join(', ')}`}, and this is another one`,
-    'Give each cluster its own repository. If this one has replaced the other, add --override other-cluster once',
-  );
-}
-
-/** The refusal is stored, because the empty cluster would pass this check as soon as it has taken enough writes. */
-async function storeRefusal(store: ObjectStore, newest: Timeline, observed: Observed): Promise<Refusal> {
-  const refusal: Refusal = {
-    refusedAt: new Date(Date.now()).toISOString(),
-    clusterId: observed.clusterId,
-    foundIndex: observed.index,
-    timeline: newest.number,
-    index: newest.end.index,
-  };
-  await writeReplaceable(store, REFUSAL, refusal);
-  return refusal;
-}
-
-/** This needs no snapshot, so a shipper that is refused does not burden the cluster. */
-function upholdRefusal({ refusal }: Catalog, states: readonly EndpointState[]): void {
-  const serving = states.filter(({ state }) => state === 'serving');
-  if (refusal !== null && serving.every((state) => mayBeRefused(refusal, { ...state, index: state.index ?? Infinity })))
-    throw describeRefusal(refusal);
-}
-
-function describeRefusal({ refusedAt, foundIndex, index }: Refusal): RefusedError {
-  return new RefusedError(
-    'other-cluster',
-    `the cluster seems to have started again without its data: at ${showTime(refusedAt)} it was at entry ${foundIndex}, and the repository reaches entry ${index}`,
-    'Restore it from the repository, unless it was rewound on purpose. When its present data is what you want to back up, run snapshot save --repo once with --override other-cluster',
-  );
+/**
+ * This needs no snapshot, so a shipper that is refused does not burden the cluster.
+ * @throws {RefusedError} `other-cluster`, unless something may speak for the cluster now.
+ */
+async function upholdRefusal(
+  catalog: Catalog,
+  found: FoundDescents,
+  states: readonly EndpointState[],
+  log?: ShippedLog,
+) {
+  const { refusal } = catalog;
+  if (refusal === null || listOpenDescents(catalog, found.descents).some(({ id }) => !refusal.passedOver?.includes(id)))
+    return;
+  const isRefused = ({ state, clusterId, memberId }: EndpointState): boolean =>
+    state !== 'serving' || mayBeRefused(refusal, { clusterId, members: memberId === null ? [] : [memberId] });
+  if (states.every(isRefused) && (await log?.compare(catalog))?.sharesEntries !== true)
+    throw describeRefusal(refusal, found);
 }

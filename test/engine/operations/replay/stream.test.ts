@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { EntryStream, type LogSource } from '../../../../src/engine/operations/replay/stream.ts';
-import { findEntriesBefore } from '../../../../src/engine/operations/replay/times.ts';
 
 /** Each character of `terms` is the term of one entry, from index 1 on. A dot is an entry that the log lacks. */
 function log(terms: string, commitFloor: number, content = ''): LogSource {
@@ -38,15 +37,5 @@ describe('the stream of entries from several logs', () => {
   it('refuses logs that have committed different terms or content', () => {
     assert.throws(() => merge(log('111', 3), log('112', 3)), { rule: 'other-history' });
     assert.throws(() => merge(log('111', 3, 'a'), log('111', 3, 'b')), { rule: 'other-history' });
-  });
-
-  it('stops at the first later time, even if the clock then steps back', () => {
-    const marks = [10, 30, 15].map((atMs, at) => ({
-      index: 10 * (at + 1),
-      atMs,
-      isExact: true,
-      source: 'entry' as const,
-    }));
-    assert.deepEqual(findEntriesBefore(marks, 20), { last: 10, doubtfulTo: 19 });
   });
 });

@@ -39,6 +39,7 @@ export async function readStatus(
   address: string,
   { tls, route }: { tls: PemTexts | null; route?: Route | undefined },
   timeoutMs: number,
+  connect = connectBy(route),
 ): Promise<NodeStatus> {
   const security = securityWith(tls);
   let context = null;
@@ -48,7 +49,6 @@ export async function readStatus(
     throw unusableCertificates(cause);
   }
   const anyCluster = { lineage: () => null, clusterId: () => null };
-  const connect = connectBy(route);
   const link = new Link(address, { security, context, connect, pace: realTiming, name: 'recovery', ...anyCluster });
   return link.status(timeoutMs).finally(() => link.close());
 }

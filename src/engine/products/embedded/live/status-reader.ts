@@ -1,6 +1,12 @@
+import { Client, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import type { Connection } from '../../../live/connection.ts';
 import { isTransient, unlessFailed } from '../../../live/failures.ts';
+import { routedChannel } from '../../../live/grpc-route.ts';
 import type { StatusReader } from '../../../live/status-reader.ts';
+import { CallError } from '../../../model/calls.ts';
+import { CHANNEL_OPTIONS } from '../../../raft/adapters/grpc/limits.ts';
+import type { Connect } from '../../../raft/client/link.ts';
+import { readStatus } from './ask-endpoint.ts';
 import { openNativeCluster } from './native-cluster.ts';
 
 export async function openStatusReader(connection: Connection, ask: StatusReader['ask']): Promise<StatusReader> {
@@ -20,4 +26,23 @@ export async function openStatusReader(connection: Connection, ask: StatusReader
     },
     close: () => cluster.close(),
   };
+}
+
+/** A status has no time, but the HTTP/2 headers before it have a date. */
+export async function readClock(connection: Connection, endpoint: string, timeoutMs: number): Promise<number | null> {
+  let date = '';
+  const noteDate: Interceptor = (call, next) =>
+    new InterceptingCall(next(call), {
+      start: (sent, _listener, start) =>
+        start(sent, { onReceiveMetadata: (headers, pass) => ((date = String(headers.get('date')[0])), pass(headers)) }),
+    });
+  const connect: Connect = (address, credentials) => {
+    const { route } = connection;
+    const { target, options } = route === undefined ? { target: address, options: {} } : routedChannel(address, route);
+    return new Client(target, credentials, { ...CHANNEL_OPTIONS, ...options, interceptors: [noteDate] });
+  };
+  await readStatus(endpoint, connection, timeoutMs, connect).catch((error: unknown) => {
+    if (!(error instanceof CallError)) throw error;
+  });
+  return Date.parse(date) || null;
 }

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { FeatureLevel, ServerSetup } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
-import { HttpClient } from '../../../system/http.ts';
+import { HttpClient, readDateHeader } from '../../../system/http.ts';
 import { toUrl } from './etcd-client.ts';
 import type { EtcdStatus } from './merge-members.ts';
 import type { LiveMember } from '../../../live/member-list.ts';
@@ -27,6 +27,10 @@ export async function readFeatureLevels(
     }),
   );
   return levels.flat();
+}
+
+export function readClock({ tls, route, serverName = null }: Connection, endpoint: string, timeoutMs: number) {
+  return readDateHeader(new HttpClient({ tls, route, serverName }), `${toUrl(endpoint, tls)}/version`, timeoutMs);
 }
 
 /** Returns null if there is no answer, or it does not fit the schema. */

@@ -1,7 +1,8 @@
 import type { Connection } from '../../../live/connection.ts';
 import type { StatusReader } from '../../../live/status-reader.ts';
+import { readDateHeader } from '../../../system/http.ts';
 import { AgentCommits } from './agent-commits.ts';
-import type { HashicorpKind } from './api.ts';
+import { APIS, type HashicorpKind, openApi } from './api.ts';
 import { FrequentApi } from './frequent-api.ts';
 import { VaultCommits } from './vault-commits.ts';
 import { renewToken } from './vault-token.ts';
@@ -15,4 +16,10 @@ export function openStatusReader(kind: HashicorpKind, connection: Connection): S
     ...(kind === 'vault' && { renewToken: () => renewToken(connection) }),
     close() {},
   };
+}
+
+/** The question about the leader needs no token, and leaves nothing in an audit log. */
+export function readClock(kind: HashicorpKind, connection: Connection, endpoint: string, timeoutMs: number) {
+  const { client, urls } = openApi(kind, { ...connection, endpoints: [endpoint], token: null });
+  return readDateHeader(client, `${urls[0]}${APIS[kind].leader.path}`, timeoutMs);
 }

@@ -2,6 +2,7 @@ import path from 'node:path';
 import type { FindRemoteProgram } from '../../../disk/replay.ts';
 import type { Donor } from '../../../disk/recovery-target.ts';
 import { RefusedError } from '../../../errors.ts';
+import { unlessFailed } from '../../../live/failures.ts';
 import type { Finding } from '../../../model/finding.ts';
 import { asSentence, showList, showTime } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
@@ -10,7 +11,6 @@ import { describeRange, findReach, planReplay, type Replay } from '../../../oper
 import { refuseRepositoryWithLog } from '../../../operations/replay/repository-as-source.ts';
 import { DOUBTS } from '../../../operations/replay/proof.ts';
 import { openSnapshotSource } from '../../../operations/replay/sources.ts';
-import { countsRevisions } from '../../../products/index.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
 import { endsAfter } from '../../../cluster/pick/backups.ts';
 import { describeObstacle, findLogs } from '../reach.ts';
@@ -39,12 +39,16 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
   const { openRepository } = await import('../../repository/open.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');
   const { watchFeed } = await import('../../repository/feed.ts');
+  const { readDescents } = await import('../../repository/descent.ts');
+  const { traceDescents } = await import('../../repository/history/kinship.ts');
   const wanted = { identity, timeline, beforeMs, until, ...readOptions(options) };
   const store = await openRepository(repo);
   const fetched = await fetchBackup(store, wanted);
+  const { descents = [] } = (await unlessFailed(readDescents(store))) ?? {};
   return {
     snapshot: requireChecksum(fetched.snapshot.report, overrides),
     fetched,
+    kin: traceDescents(fetched.origin.catalog, descents).members,
     store,
     feed: await watchFeed(store),
   };
@@ -175,16 +179,9 @@ export function describeRestoreCourse(
     ...describeNeeds(replay?.base.snapshot ?? snapshot),
     ...findings.filter((each) => !causes.includes(each)).map(describeFinding),
     ...(inDoubt === null ? [] : [`The replay keeps ${describeRange(inDoubt)}, although no log shows the commit.`]),
-    // A raised revision shows the shipper that the cluster is not a new one.
-    ...(isChosen && !(countsRevisions(replay.product.name) && backup.options.bumpRevision === undefined)
-      ? [SHIPPER_AFTER_REWIND]
-      : []),
   ];
   return { effect, loss: { verdict, lines: [line, state, ...gap, ...causes.map(describeFinding)] }, risks };
 }
-
-const SHIPPER_AFTER_REWIND =
-  'Afterwards, check the backup with doctor --repo. If the rewind discards more than half of all writes, a shipper takes the cluster for an empty one, until you run snapshot save --repo once with --override other-cluster.';
 
 interface RestoreEnd {
   readonly effect: string;

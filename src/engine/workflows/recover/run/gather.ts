@@ -47,13 +47,14 @@ function areContained(hosts: readonly Host[]): boolean {
   return machines.size === 1 && hosts.every(({ abilities }) => !abilities.isNamedByAddress);
 }
 
-function describeBackup({ snapshot, fetched, options }: Sources): BackupFacts | null {
+function describeBackup({ snapshot, fetched, kin, options }: Sources): BackupFacts | null {
   if (snapshot === null) return null;
   const name = SNAPSHOT_FORMATS.get(snapshot.format)?.product ?? null;
   return {
     snapshot,
     flag: fetched === undefined ? '--snapshot' : '--repo',
     point: describePoint(targetOf(options)) ?? undefined,
+    ...(kin && { kin }),
     shippedTo: fetched?.shipped.commitFloor ?? 0,
     ageMs: snapshot.takenAt === null ? undefined : Date.now() - Date.parse(snapshot.takenAt),
     product: name === null ? null : { name, title: productNamed(name).title },

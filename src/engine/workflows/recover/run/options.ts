@@ -17,6 +17,8 @@ import type { ObjectStore } from '../../repository/object-store.ts';
 export interface RunBackup {
   readonly snapshot: SnapshotFileReport | null;
   readonly fetched?: FetchedBackup;
+  /** The members of all clusters that the repository holds, or that were restored from those. */
+  readonly kin?: readonly string[];
   /** The repository, if the run has opened it itself. */
   readonly store?: ObjectStore;
   /** Set if a shipper was feeding the repository before the hosts were surveyed. */

@@ -2,15 +2,23 @@
 //
 // The newest timeline is what a restore uses, and prune removes the older ones in time. The snapshot of another cluster,
 // or of one that has lost its data, must therefore never be stored unless the operator has overridden the guard.
-import type { SnapshotRecord } from '../record.ts';
-import { isStranger, type Observed, type Placement, placeSnapshot, seemsEmptied } from './placement.ts';
-import type { Catalog, Timeline } from './types.ts';
+import type { Descent } from '../descent.ts';
+import {
+  findDescents,
+  findKnownRecord,
+  findNamingDescents,
+  hasIdsOf,
+  hasKnownData,
+  hasKnownIds,
+  mayBeRefused,
+} from './kinship.ts';
+import { type Observed, type Placement, placeSnapshot } from './placement.ts';
+import type { Catalog } from './types.ts';
 
-export type Rejected =
-  /** The repository holds the backups of another cluster, which `known` describes. */
-  | { readonly verdict: 'stranger'; readonly known: SnapshotRecord }
-  /** The cluster would replace the timeline `newest`, and has only a small part of its writes. */
-  | { readonly verdict: 'emptied'; readonly newest: Timeline };
+export interface Rejected {
+  /** A `namesake` has the ids of the backups or of a record, and not their state. It could pass for that cluster later. */
+  readonly verdict: 'stranger' | 'namesake';
+}
 
 export interface Admitted {
   readonly verdict: 'admitted';
@@ -21,16 +29,32 @@ export interface Admitted {
   readonly liftsRefusal: boolean;
 }
 
-/** @param isGuarded False with `--override other-cluster`. */
-export function judgeSnapshot(catalog: Catalog, observed: Observed, isGuarded: boolean): Admitted | Rejected {
+/**
+ * @param descents The records of descent that were read before the snapshot was taken.
+ * @param isGuarded False with `--override other-cluster`.
+ */
+export function judgeSnapshot(
+  catalog: Catalog,
+  observed: Observed,
+  descents: readonly Descent[],
+  isGuarded: boolean,
+): Admitted | Rejected {
   const known = findKnownRecord(catalog);
-  if (isGuarded && known !== undefined && isStranger(observed, known)) return { verdict: 'stranger', known };
-
-  const placement = placeSnapshot(catalog, observed);
+  const isNamesake = hasKnownIds(catalog, observed);
+  const index = Math.max(observed.index, observed.applied?.index ?? 0);
+  const recorded = findDescents(catalog, descents, { ...observed, index });
+  const placement = placeSnapshot(catalog, observed, isKnownToDiffer(catalog, observed, recorded));
   const { relation } = placement;
-  const [newest] = catalog.timelines;
-  if (isGuarded && newest !== undefined && relation === 'replaces' && seemsEmptied(catalog, newest, observed))
-    return { verdict: 'emptied', newest };
+
+  const isProven = recorded.length > 0 || hasKnownData(catalog, observed) || (isNamesake && observed.sharesEntries);
+  const isAccepted =
+    relation === 'unplaced'
+      ? isNamesake || catalog.backups.some(({ record }) => hasIdsOf(observed, record))
+      : relation !== 'replaces';
+  if (isGuarded && !isAccepted && !isProven)
+    return {
+      verdict: isNamesake || findNamingDescents(catalog, descents, observed).length > 0 ? 'namesake' : 'stranger',
+    };
 
   const inheritedId = relation === 'continues' ? known?.clusterId : null;
   return {
@@ -41,7 +65,11 @@ export function judgeSnapshot(catalog: Catalog, observed: Observed, isGuarded: b
   };
 }
 
-/** The newest record that describes the cluster. */
-export function findKnownRecord({ backups }: Catalog): SnapshotRecord | undefined {
-  return backups.find(({ defect }) => defect !== 'no-record')?.record;
+/** Whether a cluster does not continue the backups, whatever its position. Only the entries of its log outweigh that. */
+function isKnownToDiffer(catalog: Catalog, observed: Observed, recorded: readonly Descent[]): boolean {
+  if (observed.sharesEntries && !observed.hasDiverged) return false;
+  const { refusal } = catalog;
+  if (refusal !== null && mayBeRefused(refusal, observed)) return true;
+  if (recorded.some(({ leavesEntries }) => leavesEntries)) return true;
+  return !hasKnownIds(catalog, observed);
 }

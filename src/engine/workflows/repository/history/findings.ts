@@ -10,6 +10,9 @@ type Facts = Omit<Catalog, 'findings'>;
 const SAVE = 'Take a new snapshot with snapshot save --repo';
 const KEPT = `Put the lost object back if you can. Otherwise take a new snapshot with snapshot save --repo, and then run snapshot prune with --remove-unexplained`;
 
+export const REFUSED_CLUSTER =
+  'If it has lost its data, restore it with recover run --repo. If you have restored it by other means, or it is to replace the old one, run snapshot save --repo once with --override other-cluster';
+
 export function damageFinding(file: string, message: string): Finding {
   const fix = `${SAVE}. What does not depend on this object can still be restored`;
   return finding('repository-damaged', 'error', message, { file, fix });
@@ -44,9 +47,9 @@ export function listFindings(facts: Facts): Finding[] {
           finding(
             'cluster-refused',
             'warn',
-            `backups stopped at ${showTime(refusal.refusedAt)}, because the cluster seemed to have started again without its data`,
+            `backups stopped at ${showTime(refusal.refusedAt)}, because nothing showed that the cluster comes from the one in this repository`,
             {
-              fix: 'Restore it, unless it was rewound on purpose. When its data is what you want to back up, run snapshot save --repo once with --override other-cluster',
+              fix: REFUSED_CLUSTER,
             },
           ),
         ]),

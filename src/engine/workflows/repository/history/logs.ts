@@ -1,6 +1,7 @@
 import type { LogIndex } from '../../../model/raft.ts';
 import type { Expired } from '../record.ts';
 import type { Segment, Tip } from '../segment.ts';
+import { type ClockNote, DoubtFinder } from './clock-doubts.ts';
 import type { Span, StoredLog } from './types.ts';
 
 /** A member's log has to agree with the ends of this many segments to continue them. */
@@ -13,24 +14,32 @@ const KEPT_TIPS = 4;
 export class LogSummary {
   private readonly found = new Map<
     string,
-    { history: string; spans: Span[]; tips: Tip[]; joinedFrom?: LogIndex; mayGrow: boolean }
+    { history: string; spans: Span[]; tips: Tip[]; joinedFrom?: LogIndex; mayGrow: boolean; finder: DoubtFinder }
   >();
 
   /** @param cuts The indexes of the snapshots. */
   constructor(
     private readonly cuts: readonly LogIndex[],
     private readonly expired: Expired,
+    private readonly clockNotes: ReadonlyMap<string, readonly ClockNote[]> = new Map(),
   ) {}
 
   /** Takes the segments in the order of their names. */
   add({ history, first, tip, atMs, isJoined }: Segment): void {
     if (isExpired({ history, tip }, this.expired)) return;
-    const log = this.found.get(history) ?? { history, spans: [], tips: [], mayGrow: false };
+    const log = this.found.get(history) ?? {
+      history,
+      spans: [],
+      tips: [],
+      mayGrow: false,
+      finder: new DoubtFinder(this.clockNotes.get(history) ?? []),
+    };
     this.found.set(history, log);
     if (isJoined) log.joinedFrom = first;
     const last = log.spans.at(-1);
     // It was uploaded twice, or has been joined.
     if (last !== undefined && tip.index <= last.tip.index) return;
+    log.finder.add(first, tip.index, atMs);
     log.tips = [...log.tips.slice(1 - KEPT_TIPS), tip];
     const isPlain =
       last !== undefined &&
@@ -42,7 +51,10 @@ export class LogSummary {
   }
 
   get logs(): StoredLog[] {
-    return Array.from(this.found.values(), ({ mayGrow: _, ...log }) => log);
+    return Array.from(this.found.values(), ({ mayGrow: _, finder: { doubts }, ...log }) => {
+      const clockNotes = this.clockNotes.get(log.history);
+      return { ...log, ...(clockNotes && { clockNotes }), ...(doubts.length > 0 && { doubts }) };
+    });
   }
 }
 

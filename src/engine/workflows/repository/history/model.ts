@@ -1,4 +1,5 @@
 import type { LogIndex } from '../../../model/raft.ts';
+import { type ClockDoubt, type TimeRange, toDoubt, widenTime } from '../../../operations/replay/clock-doubt.ts';
 import { parseHistory, type Shipped, type SnapshotRecord, tagCluster, timeInName, withoutSuffix } from '../record.ts';
 import { listFindings } from './findings.ts';
 import { type Derived, deriveTimelines } from './format-1.ts';
@@ -130,11 +131,16 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
 }
 
 /** The entries and the period that can be restored from a snapshot. */
-type Extent = Pick<Backup, 'history' | 'logFrom' | 'lastIndex' | 'shippedTo' | 'fromMs' | 'lastMs' | 'seenMs'>;
+type Extent = Pick<
+  Backup,
+  'history' | 'logFrom' | 'lastIndex' | 'shippedTo' | 'fromMs' | 'lastMs' | 'seenMs' | 'doubts' | 'last'
+>;
 
-function measureAlone({ index, takenAt }: SnapshotRecord): Extent {
+function measureAlone(record: SnapshotRecord): Extent {
+  const { index, takenAt } = record;
   const takenMs = Date.parse(takenAt);
-  const times = { fromMs: takenMs, lastMs: takenMs, seenMs: takenMs };
+  const doubts = doubtSnapshot(record, takenMs);
+  const times = { fromMs: takenMs, lastMs: takenMs, seenMs: takenMs, doubts, last: widenTime(doubts, index, takenMs) };
   return { history: null, logFrom: index + 1, lastIndex: index, shippedTo: index, ...times };
 }
 
@@ -146,7 +152,10 @@ function measureWithLog(record: SnapshotRecord, log: StoredLog, { contents, nowM
   const completeAtMs = shipped?.index === lastIndex ? shipped.completeAtMs : 0;
   const fromMs = dateSnapshot(record, log, completeAtMs, nowMs);
   const provenToMs = Math.min(reached?.atMs ?? 0, shipped?.provenToMs ?? Infinity);
+  const doubts = [...(log.doubts ?? []), ...doubtSnapshot(record, fromMs, log)];
   return {
+    doubts,
+    last: findLatest([widenTime(doubts, index, fromMs), ...widenEnd(doubts, lastIndex, shipped, provenToMs)]),
     history: log.history,
     logFrom: findNeighbours(log, index).after?.first ?? index + 1,
     lastIndex,
@@ -154,6 +163,35 @@ function measureWithLog(record: SnapshotRecord, log: StoredLog, { contents, nowM
     fromMs,
     lastMs: Math.max(fromMs, provenToMs, completeAtMs),
     seenMs: Math.max(fromMs, reached?.atMs ?? 0),
+  };
+}
+
+/** @param fromMs The date that counts for it, which may be that of the segment after it. */
+function doubtSnapshot(
+  { index, takenAt, clockAheadMs }: SnapshotRecord,
+  fromMs: number,
+  log?: StoredLog,
+): ClockDoubt[] {
+  const takenMs = Date.parse(takenAt);
+  const after = log === undefined || fromMs === takenMs ? undefined : findNeighbours(log, index).after;
+  const { lowMs, highMs } = widenTime(after?.atMs === fromMs ? (log?.doubts ?? []) : [], after?.tip.index ?? 0, fromMs);
+  const others = [lowMs, highMs, clockAheadMs === undefined ? fromMs : takenMs - clockAheadMs];
+  return others.filter((otherMs) => otherMs !== fromMs).map((otherMs) => toDoubt(index, index, fromMs - otherMs));
+}
+
+/** The times at which the last segment and the last proof found the log at its end. */
+function widenEnd(doubts: readonly ClockDoubt[], index: LogIndex, shipped: Shipped | null, provenToMs: number) {
+  const ofProof = toDoubt(index, index, shipped?.clockAheadMs ?? 0);
+  return [
+    widenTime(shipped?.provenToMs === provenToMs ? [...doubts, ofProof] : doubts, index, provenToMs),
+    widenTime([ofProof], index, shipped?.index === index ? shipped.completeAtMs : 0),
+  ];
+}
+
+function findLatest(times: readonly TimeRange[]): TimeRange {
+  return {
+    lowMs: Math.max(...times.map(({ lowMs }) => lowMs)),
+    highMs: Math.max(...times.map(({ highMs }) => highMs)),
   };
 }
 
@@ -215,7 +253,9 @@ function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, no
     const equal = sorted.filter(
       ({ record, fromMs, isUnplaced }) => record.index === backup.lastIndex && !isUnplaced && !isFuture(fromMs, nowMs),
     );
-    return { ...backup, lastMs: Math.max(backup.lastMs, ...equal.map(({ fromMs }) => fromMs)) };
+    const later = equal.map(({ doubts, record, fromMs }) => widenTime(doubts, record.index, fromMs));
+    const lastMs = Math.max(backup.lastMs, ...equal.map(({ fromMs }) => fromMs));
+    return { ...backup, lastMs, last: findLatest([backup.last, ...later]) };
   });
   const placed = backups.filter(({ isUnplaced }) => !isUnplaced);
   const histories = logs

@@ -1,17 +1,16 @@
 // Decides where a new snapshot belongs. The answer is stored with it, so that no reader has to guess from a clock.
 import type { LogIndex, Term } from '../../../model/raft.ts';
-import { parseHistory, type Refusal, type SnapshotRecord } from '../record.ts';
+import { parseHistory, type SnapshotRecord } from '../record.ts';
+import { haveOtherIds, type Identity } from './kinship.ts';
 import type { Catalog, Timeline } from './types.ts';
 
 /** etcd does not store its index and its revision at the same instant. */
 const REVISION_SLACK = 2;
 /** The index of some snapshots leaves out the last entries if they changed nothing, such as that of an election. */
 const UNCOUNTED_ENTRIES = 64;
-const FEW_WRITES = 10;
 const ADOPTED_HISTORIES = 100;
 
 type State = Pick<SnapshotRecord, 'clusterId' | 'index' | 'term' | 'revision'>;
-type Identity = Pick<SnapshotRecord, 'product' | 'clusterId' | 'members' | 'addresses'>;
 
 /** What is known about a snapshot that was taken after the catalog had been read. */
 export interface Observed extends State, Identity {
@@ -21,6 +20,8 @@ export interface Observed extends State, Identity {
   readonly applied: { readonly index: LogIndex; readonly term: Term | null } | null;
   /** Set if the cluster has committed another entry at the end of the stored log. */
   readonly hasDiverged: boolean;
+  /** Set if its log holds one of the last commands of the stored log. Only a shipper can see that. */
+  readonly sharesEntries: boolean;
   readonly beginsHistory: boolean;
   /** Whether a shipper is running, which would have noticed a restore. */
   readonly isShipping: boolean;
@@ -31,13 +32,14 @@ export interface Placement extends Pick<SnapshotRecord, 'adopts' | 'unplacedAt'>
   readonly timeline: number;
 }
 
-export function placeSnapshot(catalog: Catalog, observed: Observed): Placement {
+/** @param differs Set if more than its position shows that the cluster does not continue the backups. */
+export function placeSnapshot(catalog: Catalog, observed: Observed, differs = false): Placement {
   const [newest] = catalog.timelines;
   // Each record that is lost may have begun a timeline, and may be put back.
   const lost = catalog.strays.length;
   const timeline = Math.max(newest?.number ?? 0, catalog.refusal?.timeline ?? 0) + lost + 1;
   if (newest === undefined) return { relation: 'first', timeline };
-  const relation = relate(catalog, newest, observed);
+  const relation = relate(catalog, newest, observed, differs);
   if (relation === 'replaces') return { relation, timeline };
   const adopts = listUnnumbered(newest);
   return {
@@ -48,10 +50,9 @@ export function placeSnapshot(catalog: Catalog, observed: Observed): Placement {
   };
 }
 
-function relate({ contents, refusal }: Catalog, newest: Timeline, observed: Observed): Placement['relation'] {
+function relate({ contents }: Catalog, newest: Timeline, observed: Observed, differs: boolean): Placement['relation'] {
   const last = findLastRecord(newest);
-  const isOther =
-    refusal !== null || observed.hasDiverged || (last !== undefined && contradicts(observed, last, contents));
+  const isOther = differs || observed.hasDiverged || (last !== undefined && contradicts(observed, last, contents));
   // A member without a majority can be left over from before a restore, so it never begins a timeline.
   if (!observed.isCurrent)
     return !isOther && reachesEnd(observed, newest) && newest.number === 1 ? 'continues' : 'unplaced';
@@ -78,12 +79,8 @@ function relateByPosition(observed: Observed, newest: Timeline, lastSnapshotInde
   return observed.beginsHistory ? 'replaces' : 'unplaced';
 }
 
-export function findLastRecord({ backups }: Timeline): SnapshotRecord | undefined {
+function findLastRecord({ backups }: Timeline): SnapshotRecord | undefined {
   return backups.find(({ isUnplaced, defect }) => !isUnplaced && defect !== 'no-record')?.record;
-}
-
-function haveOtherIds(a: Pick<State, 'clusterId'>, b: Pick<State, 'clusterId'>): boolean {
-  return a.clusterId !== null && b.clusterId !== null && a.clusterId !== b.clusterId;
 }
 
 /** Whether two states cannot be of one log. Along a log, an entry raises the revision by at most one. */
@@ -102,43 +99,4 @@ function listUnnumbered({ histories, backups }: Timeline): string[] {
   const logs = histories.map(({ history }) => history).filter((name) => parseHistory(name).timeline === undefined);
   const snapshot = backups.find(({ record }) => record.timeline === undefined)?.record.object;
   return [...logs.slice(0, ADOPTED_HISTORIES), ...(snapshot === undefined ? [] : [snapshot])];
-}
-
-/** A restore gives a cluster new ids, so one that runs at the same addresses counts as the same. */
-export function isStranger(own: Identity, known: Identity): boolean {
-  const shares = (field: 'members' | 'addresses'): boolean => own[field].some((each) => known[field].includes(each));
-  return own.product !== known.product || !(shares('addresses') || (shares('members') && !haveOtherIds(own, known)));
-}
-
-/** A cluster that began empty needs an entry for each revision. etcdutl keeps the revision and resets the index. */
-function isVisiblyRestored({ index, revision }: Pick<State, 'index' | 'revision'>): boolean {
-  return revision !== null && revision > index;
-}
-
-/**
- * Servers that lost their disks can found a new cluster with the same addresses and ids. Its backups would become the
- * newest, and in time replace the real ones. This is assumed if it has less than half of the old cluster's writes.
- */
-export function seemsEmptied({ contents }: Catalog, newest: Timeline, observed: State): boolean {
-  const { hasRevisions, shipped } = contents;
-  const { end, histories } = newest;
-  if (!hasRevisions || observed.revision === null) return observed.index < end.index / 2;
-  const last = findLastRecord(newest);
-  const stored = last?.revision ?? 0;
-  const report = histories.some(({ history }) => history === shipped?.history) ? shipped : null;
-  const from =
-    report?.revision === undefined
-      ? { revision: stored, index: last?.index ?? 0 }
-      : { revision: report.revision, index: report.index };
-  // A shipper reports only every few seconds, and each later entry may have been a write.
-  const logged = Math.max(stored, from.revision + Math.max(0, end.index - from.index));
-  // This tool's restore gives new ids, and may have gone back to any entry after a snapshot.
-  const mayBeRewound = haveOtherIds(observed, last ?? observed) && observed.revision > FEW_WRITES;
-  const known = isVisiblyRestored(observed) || mayBeRewound ? stored : logged;
-  return known > 1 && observed.revision <= Math.max(1, known / 2);
-}
-
-/** Whether a cluster may be the one that was refused. However far that one has come since, it is still refused. */
-export function mayBeRefused(refusal: Refusal, state: Pick<State, 'clusterId' | 'index' | 'revision'>): boolean {
-  return !haveOtherIds(state, refusal) && !isVisiblyRestored(state);
 }

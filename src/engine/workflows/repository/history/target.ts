@@ -3,6 +3,7 @@ import { RefusedError } from '../../../errors.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { showTime } from '../../../model/measure-words.ts';
 import type { LogIndex } from '../../../model/raft.ts';
+import { ClockDoubtError, type TimeRange, widenTime } from '../../../operations/replay/clock-doubt.ts';
 import { describeRange, type ReplayTarget } from '../../../operations/replay/plan.ts';
 import { type Backup, type Catalog, isUsable, type Point, type Timeline } from './types.ts';
 
@@ -21,7 +22,7 @@ export interface Choice {
   readonly findings: readonly Finding[];
 }
 
-/** @throws {RefusedError} `snapshot-too-late`, `log-gap`, `no-good-backup`. */
+/** @throws {RefusedError} `snapshot-too-late`, `log-gap`, `no-good-backup`, `clock-in-doubt`. */
 export function chooseRestore(catalog: Catalog, target: Target): Choice {
   const timelines = catalog.timelines.filter(({ number }) => number === (target.timeline ?? number));
   if (timelines.length === 0)
@@ -32,8 +33,10 @@ export function chooseRestore(catalog: Catalog, target: Target): Choice {
     );
   for (const timeline of timelines) {
     const [best, ...others] = findBackups(timeline, target);
-    if (best !== undefined)
+    if (best !== undefined) {
+      refuseDoubtfulEnd(catalog, best, target);
       return { backups: [best, ...others], timeline, findings: explainChoice(catalog, timeline, best, target) };
+    }
     // An entry that this timeline had and lost must not be taken from another one.
     if (isInside(timeline, target)) break;
   }
@@ -54,14 +57,48 @@ function findBackups({ backups }: Timeline, { until, beforeMs, hasOtherLogs = fa
     ...some.filter((each) => !isUsable(each)),
   ];
   if (until === undefined && beforeMs === undefined) return usableFirst(findNewest(backups));
-  const early = backups.filter(
-    ({ record, fromMs }) => record.index <= (until ?? Infinity) && fromMs < (beforeMs ?? Infinity),
-  );
-  const reaching = early.filter(({ lastIndex, lastMs, seenMs }) =>
-    beforeMs === undefined ? lastIndex >= (until ?? 0) : reachesTime(lastMs, beforeMs) || beforeMs <= seenMs,
+  const within = backups.filter(({ record }) => record.index <= (until ?? Infinity));
+  const early = within.filter((backup) => widenStart(backup).highMs < (beforeMs ?? Infinity));
+  const reaching = early.filter((backup) =>
+    beforeMs === undefined ? backup.lastIndex >= (until ?? 0) : holdsTime(backup, beforeMs, 'lowMs'),
   );
   if (reaching.length > 0) return usableFirst(reaching);
+  // By one of the clocks, these hold the time. Their log may settle that, and otherwise shows the entries in question.
+  const possible = within.filter(
+    (backup) => beforeMs !== undefined && widenStart(backup).lowMs < beforeMs && holdsTime(backup, beforeMs, 'highMs'),
+  );
+  if (possible.length > 0)
+    return usableFirst([
+      ...possible.filter((backup) => early.includes(backup)),
+      ...possible.filter((backup) => !early.includes(backup)).toReversed(),
+    ]);
   return hasOtherLogs ? usableFirst(findNewest(early)) : [];
+}
+
+function widenStart({ doubts, record, fromMs }: Backup): TimeRange {
+  return widenTime(doubts, record.index, fromMs);
+}
+
+function widenSeen({ doubts, lastIndex, seenMs }: Backup): TimeRange {
+  return widenTime(doubts, lastIndex, seenMs);
+}
+
+/** Whether a backup goes on until a time, by every clock or by the one that is furthest ahead. */
+function holdsTime(backup: Backup, beforeMs: number, side: keyof TimeRange): boolean {
+  return reachesTime(backup.last[side], beforeMs) || beforeMs <= widenSeen(backup)[side];
+}
+
+/** All entries are from before the time, and only one of the clocks says that no further one was. */
+function refuseDoubtfulEnd(catalog: Catalog, best: Backup, { beforeMs, hasOtherLogs }: Target): void {
+  if (beforeMs === undefined || hasOtherLogs === true) return;
+  if (holdsTime(best, beforeMs, 'lowMs') || beforeMs <= widenSeen(best).highMs) return;
+  const end = { from: best.lastIndex, to: best.lastIndex, isBounded: true };
+  throw new ClockDoubtError(beforeMs, { ...end, timeline: nameTimeline(catalog, best) });
+}
+
+/** The value for `--timeline` that has to go with an entry of this backup, if any. */
+export function nameTimeline({ timelines }: Catalog, { timeline }: Backup): number | undefined {
+  return timelines.length > 1 ? timeline : undefined;
 }
 
 /** Screens round the time of a snapshot up to a second, and that time has to work when it is typed. */
@@ -90,7 +127,11 @@ function explainChoice(catalog: Catalog, timeline: Timeline, best: Backup, targe
     const fix = `To use what it held before, give --timeline ${earlier.number}`;
     findings.push(finding('history-replaced', 'warn', message, { fix }));
   }
-  if (target.beforeMs !== undefined && target.beforeMs <= best.seenMs && !reachesTime(best.lastMs, target.beforeMs)) {
+  if (
+    target.beforeMs !== undefined &&
+    target.beforeMs <= widenSeen(best).highMs &&
+    !reachesTime(best.last.lowMs, target.beforeMs)
+  ) {
     const message = `nothing proves that the shipper had all writes after ${showTime(best.lastMs)}. The state holds no write from after ${showTime(target.beforeMs)}, and may lack some from before`;
     findings.push(finding('time-imprecise', 'warn', message, { fix: 'The log of snapshot follow says why' }));
   }

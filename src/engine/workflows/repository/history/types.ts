@@ -2,8 +2,10 @@
 // no clock. docs/formats/repository.md explains the terms.
 import type { Finding } from '../../../model/finding.ts';
 import type { LogIndex, Term } from '../../../model/raft.ts';
+import type { ClockDoubt, TimeRange } from '../../../operations/replay/clock-doubt.ts';
 import { type Expired, type Refusal, type Shipped, SKEW_MS, type SnapshotRecord } from '../record.ts';
 import type { Tip } from '../segment.ts';
+import type { ClockNote } from './clock-doubts.ts';
 
 /** One segment, or several that follow each other without a gap. */
 export interface Span {
@@ -22,6 +24,9 @@ export interface StoredLog {
   readonly tips: readonly Tip[];
   /** The first entry of its last joined object. */
   readonly joinedFrom?: LogIndex;
+  /** What its shippers have noted about their clocks, and the times that are in doubt. Absent if there is nothing. */
+  readonly clockNotes?: readonly ClockNote[];
+  readonly doubts?: readonly ClockDoubt[];
 }
 
 /** The result of listing a repository. It needs no key. */
@@ -66,6 +71,9 @@ export interface Backup {
   readonly lastMs: number;
   /** When `lastIndex` was first seen. It is after `lastMs` while nothing proves that the log is complete. */
   readonly seenMs: number;
+  /** The doubts about the times of its snapshot and its log, and what they make of `lastMs`. */
+  readonly doubts: readonly ClockDoubt[];
+  readonly last: TimeRange;
   /** With `no-record`, the record was derived from the log, and has no checksum. */
   readonly defect: 'no-object' | 'wrong-size' | 'damaged' | 'no-record' | null;
   /** Set if it was stored with `unplacedAt`. It is then never taken for the newest state. */

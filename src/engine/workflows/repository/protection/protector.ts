@@ -7,7 +7,6 @@ import { productNamed } from '../../../products/index.ts';
 import { sleep } from '../../../system/wait.ts';
 import { type Destination, describeDestination } from '../destination.ts';
 import { chooseRecipients } from '../encryption-choice.ts';
-import { findKnownRecord } from '../history/admission.ts';
 import type { Retention } from '../history/retention.ts';
 import { isFuture, isUsable } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
@@ -234,10 +233,9 @@ export class Protector {
     const { at, pauseMs } = this.ownerQuestion;
     if (performance.now() < at) return;
     this.ownerQuestion = { at: performance.now() + pauseMs, pauseMs: Math.min(ASK_OWNER_MS, 2 * pauseMs) };
-    const known = findKnownRecord(await this.view.readCatalog());
-    if (known === undefined) return;
+    const catalog = await this.view.readCatalog();
     using borrowed = await this.link.borrow();
-    const isOwn = await isOwnBackup(borrowed.cluster, known);
+    const isOwn = await isOwnBackup(borrowed.cluster, catalog);
     this.isOwner ||= isOwn === true;
     if (isOwn !== false || !this.follower.isWaiting) return;
     this.report('owner', {

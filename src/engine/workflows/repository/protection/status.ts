@@ -3,11 +3,12 @@ import { type DoctorCheck, good, warning, wrong } from '../../../model/doctor-ch
 import { showDuration, showTime } from '../../../model/measure-words.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import { readStanding, type Standing } from '../attempts/standing.ts';
+import { describeClock } from '../checked-clock.ts';
 import { findShipped } from '../history/model.ts';
 import { findNewest } from '../history/target.ts';
 import { type Backup, type Catalog, isFuture, isUsable, type Point } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
-import { type ReadBackPromise, readHeldLease } from '../lease.ts';
+import { type ReadBackPromise, readHeldLease, readWaitingShipper, type WaitingShipper } from '../lease.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { type Omission, readOmission, type Sighting, updateOmission } from '../omission.ts';
 import { chooseAgeLimit } from './age-limit.ts';
@@ -51,7 +52,10 @@ export interface ProtectionFacts {
     readonly format?: number | undefined;
     readonly readBack?: ReadBackPromise | undefined;
     readonly doubt?: { readonly message: string; readonly hint: string } | undefined;
+    readonly clockAheadMs?: number | undefined;
   } | null;
+  /** A shipper that runs without the lease. */
+  readonly waiting?: Pick<WaitingShipper, 'host' | 'message' | 'hint'> | null;
   readonly tasks: TaskRecords;
   readonly proofs: Proofs;
   readonly verifications: Standing;
@@ -82,6 +86,7 @@ export async function readProtection(
     maxAgeMs,
     omission: sighting == null ? omission : updateOmission(omission, sighting),
     shipper,
+    waiting: shipper === null ? await readWaitingShipper(store) : null,
     tasks,
     proofs: await readProofs(store, catalog, tasks.rehearsal, catalog.nowMs),
     verifications,
@@ -113,6 +118,7 @@ export function judgeProtection(facts: ProtectionFacts): Protection {
     },
     checks: [
       weakness === null ? checkLoss(facts, newest, { completeMs, shippedMs }) : checkWeakness(weakness, facts),
+      ...checkClock(facts),
       ...checkOmission(facts.omission),
       ...checkReadBack(facts),
       checkProof(proofs, { everyMs, isWeak: weakness !== null, nowMs, repo: store.location, isEncrypted }),
@@ -163,7 +169,7 @@ function checkLoss(
   newest: readonly Backup[],
   { completeMs, shippedMs }: { completeMs: number; shippedMs: number },
 ): DoctorCheck {
-  const { shipper, tasks, maxAgeMs = Infinity } = facts;
+  const { shipper, waiting, tasks, maxAgeMs = Infinity } = facts;
   const { nowMs } = facts.catalog;
   const start = 'Start snapshot follow';
   if (newest.length === 0) return wrong('backup', 'no backup of the present cluster can be restored', start);
@@ -171,7 +177,11 @@ function checkLoss(
     return wrong('backup', 'nothing proves up to which time the backup is complete', `Check the clocks. ${start}`);
   const loss = `a disaster now would lose the writes since ${describeTime(completeMs, nowMs)}`;
   if (nowMs - completeMs > maxAgeMs)
-    return wrong('backup', `${loss}, which is more than --max-age`, shipper === null ? CHECK_THE_JOB : READ_THE_LOG);
+    return wrong(
+      'backup',
+      `${loss}, which is more than --max-age`,
+      (shipper ?? waiting) == null ? CHECK_THE_JOB : READ_THE_LOG,
+    );
   if (shipper !== null) {
     if (nowMs - completeMs > BEHIND_MS + (shipper.intervalMs ?? 0))
       return wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
@@ -179,6 +189,8 @@ function checkLoss(
       return warning('backup', `${loss}, but ${shipper.doubt.message}`, shipper.doubt.hint);
     return good('backup', `${loss}, at most`);
   }
+  if (waiting != null)
+    return wrong('backup', `${loss}. The shipper on ${waiting.host} runs, and waits: ${waiting.message}`, waiting.hint);
   const schedule = tasks.snapshot;
   // A shipper that has run since then need not have written that record.
   if (schedule?.isOnlyBackup === true && Date.parse(schedule.endedAt) >= shippedMs) {
@@ -200,6 +212,12 @@ function checkJob({ catalog, maxAgeMs }: ProtectionFacts, ageMs: number, detail:
   if (ageMs <= (maxAgeMs ?? limit.ms)) return warning('backup', detail, 'Start snapshot follow');
   const fix = `${CHECK_THE_JOB}. If the job is meant to pause for so long, give doctor a limit with --max-age`;
   return wrong('backup', `${detail}. That is more than ${limit.words}`, fix);
+}
+
+function checkClock({ shipper }: ProtectionFacts): DoctorCheck[] {
+  if (shipper?.clockAheadMs === undefined) return [];
+  const { message, hint } = describeClock(shipper.clockAheadMs, `the shipper on ${shipper.host}`);
+  return [warning('backup-clock', message, hint)];
 }
 
 /** Damage that is younger than the last reading may not be known yet. Versions up to 0.4.0 read nothing back. */

@@ -48,8 +48,11 @@ export function findStoredEnd({ timelines: [newest], contents }: Catalog): Store
       atMs: shipped.completeAtMs,
       index: shipped.index,
       revision: shipped.revision ?? null,
+      member: shipped.member,
+      clockAheadMs: shipped.clockAheadMs,
     },
     probedAt: null,
+    clockNotes: log.clockNotes ?? [],
     joinedFrom: log.joinedFrom,
   };
   return { backup, history, tips: log.tips };

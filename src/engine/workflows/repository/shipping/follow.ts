@@ -2,6 +2,7 @@ import { CorruptDataError, InspectorError, RefusedError, UnreachableError, Unrea
 import { HostError } from '../../../sites/host.ts';
 import { isTransient, unlessFailed } from '../../../live/failures.ts';
 import { sleep } from '../../../system/wait.ts';
+import { describeClock } from '../checked-clock.ts';
 import { checkEncryptionChoice } from '../encryption-choice.ts';
 import { isFuture } from '../history/types.ts';
 import { Lease, RENEW_MS } from '../lease.ts';
@@ -75,6 +76,9 @@ export class Follower {
   private lastRead = { place: '', position: '', at: 0 };
   /** Why its proofs cover only a part of the writes. */
   private doubt: Problem | undefined;
+  /** What keeps it from working, while that is so. */
+  private trouble: Problem | null = null;
+  private isClockInDoubt = false;
   private hasShipped = false;
   private mayBegin = false;
   private leaseWork: Promise<unknown> = Promise.resolve();
@@ -116,7 +120,10 @@ export class Follower {
   /** @param stopped Ends it after one more round, so that a planned stop leaves nothing behind. */
   async *run(stopped: AbortSignal): AsyncGenerator<FollowEvent> {
     // A snapshot can take longer than the lease lasts. A failure here is met again in the next round.
-    const timer = setInterval(() => void unlessFailed(this.writeLease('renew')), RENEW_MS);
+    const timer = setInterval(
+      () => void unlessFailed(this.isActive ? this.writeLease('renew') : this.noteWaiting()),
+      RENEW_MS,
+    );
     try {
       while (!stopped.aborted) {
         yield* this.step();
@@ -126,6 +133,7 @@ export class Follower {
     } finally {
       clearInterval(timer);
       await this.release();
+      if (this.trouble !== null) await unlessFailed(this.inTurn(() => this.lease.noteWaiting(null)));
     }
   }
 
@@ -138,6 +146,7 @@ export class Follower {
     }
     try {
       yield* this.connectAndShip();
+      this.trouble = null;
       const provenAt = this.shipper.history?.complete?.at ?? -Infinity;
       if (this.reported === null || provenAt < this.reported.at || this.isOlderThan(provenAt, STALL_MS)) return;
       this.failedSnapshots = 0;
@@ -148,6 +157,7 @@ export class Follower {
       const event = this.judge(error);
       if (event.message !== this.reported?.message) yield event;
       this.reported = { message: event.message, at: performance.now() };
+      this.trouble = event.event === 'problem' ? { message: event.message, hint: event.hint } : null;
       if (event.event === 'problem') await this.backOff();
     }
   }
@@ -180,13 +190,19 @@ export class Follower {
 
   private async *askAndShip(source: WatchedCluster): AsyncGenerator<FollowEvent> {
     const at = performance.now();
-    const atMs = Date.now();
     const { state, proof: given } = await this.watch.read(source, this.shipper.history?.base.clusterId ?? null);
+    await this.shipper.clock.compare(source, state);
+    const now = this.shipper.clock.read();
+    const atMs = now.atMs - (performance.now() - at);
+    if (now.aheadMs !== 0 && !this.isClockInDoubt) yield { event: 'problem', ...describeClock(now.aheadMs) };
+    this.isClockInDoubt = now.aheadMs !== 0;
     const proof = given && {
       at: at - given.ageMs,
       atMs: Math.floor(atMs - given.ageMs),
       index: given.index,
       revision: state.revision,
+      member: state.memberId ?? undefined,
+      clockAheadMs: now.aheadMs,
     };
     const member = await this.members.choose(source, state);
     try {
@@ -261,9 +277,18 @@ export class Follower {
     const { needsSnapshot } = this.shipper;
     const hasTried = this.isActive;
     if (needsSnapshot || this.isStalled) await this.release();
+    if (hasTried) await unlessFailed(this.noteWaiting());
     if (!needsSnapshot) return;
     const pauseMs = Math.max(FIRST_PAUSE_MS, this.intervalMs) * (hasTried ? 2 ** this.failedSnapshots++ : 1);
     this.nextRoundAt = performance.now() + Math.min(MAX_PAUSE_MS, pauseMs);
+  }
+
+  /** Without this, the repository would show no difference from a shipper that has been stopped. */
+  private noteWaiting(): Promise<void> {
+    return this.inTurn(async () => {
+      if (this.isActive || this.trouble === null) return;
+      await this.lease.noteWaiting({ ...this.trouble, clockAheadMs: this.shipper.clock.read().aheadMs || undefined });
+    });
   }
 
   private isOlderThan(at: number, limitMs: number): boolean {
@@ -297,7 +322,7 @@ export class Follower {
   }
 
   /** A mistake in the command ends it at its start. So does a second shipper, unless this one is meant to wait. */
-  private judge(error: unknown): FollowEvent & { message: string } {
+  private judge(error: unknown): FollowEvent & Problem {
     if (!(error instanceof InspectorError)) throw error;
     this.isWaiting = isLeaseHeld(error);
     if (isLeaseHeld(error)) {
@@ -327,6 +352,7 @@ export class Follower {
           canProve,
           readBack,
           doubt,
+          clockAheadMs: this.shipper.clock.read().aheadMs || undefined,
         });
         if (!isUnbroken && !isReleased) this.shipper.apply({ type: 'lease-broken' });
         this.isActive = !isReleased;
@@ -355,6 +381,8 @@ export class Follower {
       history: name,
       index: cursor.index,
       completeAtMs,
+      ...(complete?.member !== undefined && { member: complete.member }),
+      ...(Boolean(complete?.clockAheadMs) && { clockAheadMs: complete?.clockAheadMs }),
       // Each entry after the last proof may have been a write.
       ...(complete?.revision != null && { revision: complete.revision + Math.max(0, cursor.index - complete.index) }),
       // A write that was acknowledged before an entry was appended comes before that entry.

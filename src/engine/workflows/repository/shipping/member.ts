@@ -38,7 +38,7 @@ export interface MemberChoice {
 export async function openLocalMember(
   directory: string,
   walDir: string | undefined,
-): Promise<MemberChoice & { product: Product }> {
+): Promise<MemberChoice & { product: Product; directory: string }> {
   const place = walDir === undefined ? {} : { walDir };
   const options = { depth: 'log', ...place } as const;
   const { readerFor } = await loadReaders();
@@ -64,6 +64,7 @@ export async function openLocalMember(
   };
   return {
     product,
+    directory,
     async findObstacle({ kind }) {
       if (kind === product.name) return null;
       throw new UsageError(

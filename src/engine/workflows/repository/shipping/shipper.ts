@@ -6,15 +6,16 @@ import { unlessFailed } from '../../../live/failures.ts';
 import type { ReplicatedEntry } from '../../../model/reading.ts';
 import { countsRevisions } from '../../../products/index.ts';
 import type { LogIndex, LogPosition } from '../../../model/raft.ts';
-import type { DownloadedSnapshot } from '../../../operations/snapshot/save.ts';
 import { readCatalog } from '../catalog.ts';
+import { CheckedClock, type ClockReading } from '../checked-clock.ts';
+import { noteClock } from '../clock-notes.ts';
 import { chooseRecipients } from '../encryption-choice.ts';
 import { encryptTo, transformBytes } from '../encryption.ts';
 import { setFormatMark } from '../format-mark.ts';
 import type { Catalog } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
 import type { ObjectStore } from '../object-store.ts';
-import { type SaveOptions, saveToRepository } from '../save.ts';
+import { type SaveOptions, saveToRepository, type ShippedLog } from '../save.ts';
 import { nameSegment, toRecentName, toTip } from '../segment.ts';
 import type { BackedUpCluster } from '../source.ts';
 import { addOmitted, type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
@@ -58,6 +59,7 @@ export class Shipper {
   state: ShipperState = RESUMING;
   private options: ShipperOptions;
   readonly lookout: Lookout;
+  readonly clock = new CheckedClock();
   /** The last segments that it has encrypted, as they were before. */
   readonly plain = new PlainSegments();
   /** What the shipped entries have written outside the backup. Whoever has recorded that resets it. */
@@ -87,14 +89,14 @@ export class Shipper {
   /** Ships what the member has of the entries that the endpoint has applied. */
   async *advance(round: Round): AsyncGenerator<ShipperEvent> {
     const commit = await readCommit(round);
-    const atMs = Date.now();
+    const now = this.clock.read();
     if (this.state.name === 'resuming') yield* this.resume(round);
     this.apply({ type: 'asked', index: round.state.index, at: performance.now() });
     while (isFollowing(this.state)) {
       const { history } = this.state;
       const batch = isContradicted(history, round) ? 'diverged' : await read(round.member, history.cursor, commit);
       if (typeof batch === 'string') this.apply({ type: 'read', outcome: batch });
-      else yield await this.upload(history, batch, atMs);
+      else yield await this.upload(history, batch, now);
       if (typeof batch === 'string' || batch.tip.index >= (commit?.index ?? 0)) break;
     }
     if (this.state.name === 'needs-snapshot') yield await this.begin(this.state.reason, round, commit);
@@ -147,18 +149,15 @@ export class Shipper {
     commit: LogPosition | null,
   ): Promise<ShipperEvent> {
     await member.check();
-    const asked = { at: performance.now(), atMs: Date.now() };
-    const compareWithMember = async (snapshot: DownloadedSnapshot, { timelines: [newest] }: Catalog) => {
-      await member.check(snapshot);
-      if (await wasRestoredAfter(member, this.history?.cursor.index)) return true;
-      for (const tip of newest?.histories.find((log) => log.tips.length > 0)?.tips ?? [])
-        if ((await read(member, tip, commit)) === 'diverged') return true;
-      return false;
+    const { atMs, aheadMs } = this.clock.read();
+    const asked = { at: performance.now(), atMs, clockAheadMs: aheadMs };
+    const { history: followed } = this;
+    const log: ShippedLog = {
+      wasFollowed: followed !== null,
+      check: (snapshot) => member.check(snapshot),
+      compare: (catalog) => compareLog(member, commit, catalog, followed),
     };
-    const { record: base, relation } = await saveToRepository(this.store, source, {
-      ...this.options,
-      compareWithMember,
-    });
+    const { record: base, relation } = await saveToRepository(this.store, source, { ...this.options, log });
     const { index, term, object, revision } = base;
     // The digest shows a cluster that is replaced before its first entry has been shipped.
     const entry = await unlessFailed(readEntry(member, index));
@@ -170,6 +169,7 @@ export class Shipper {
       appendedAtMs: null,
       complete: { ...asked, index, revision },
       probedAt: null,
+      clockNotes: [],
     };
     const continues = relation === 'continues';
     await this.adopt({ type: 'snapshot-stored', history, continues, at: performance.now() });
@@ -183,9 +183,9 @@ export class Shipper {
   }
 
   private async upload(
-    { name: history, base, cursor }: OpenHistory,
+    { name: history, base, cursor, clockNotes: noted }: OpenHistory,
     batch: Batch,
-    atMs: number,
+    { atMs, aheadMs }: ClockReading,
   ): Promise<ShipperEvent> {
     const packed = zlib.gzipSync(batch.content, { level: zlib.constants.Z_BEST_SPEED });
     const stored = await transformBytes(await encryptTo(base.recipients), packed);
@@ -193,6 +193,9 @@ export class Shipper {
     const name = nameSegment({ history, first, tip: batch.tip, atMs }, stored);
     // A history is found by its lasting objects, so its first segment is one of them.
     const object = `${cursor.isSnapshot === true ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`;
+    // The doubt comes first, so that no interruption leaves a wrong time without it.
+    const clockNotes = await noteClock(this.store, history, noted, { from: first, aheadMs });
+    this.apply({ type: 'clock-noted', clockNotes });
     await this.store.put(object, [stored]);
     if (base.recipients.length > 0) this.plain.add(object, packed);
     this.omitted = addOmitted(this.omitted, batch.omitted);
@@ -227,6 +230,26 @@ async function read(
 export async function readEntry({ tail }: ShippedMember, index: LogIndex): Promise<ReplicatedEntry | null> {
   for await (const entry of tail.entries(index, index)) return entry.index === index ? entry : null;
   return null;
+}
+
+/** Compares the log of a member with the end of the newest timeline. */
+async function compareLog(
+  member: ShippedMember,
+  commit: LogPosition | null,
+  { timelines: [newest] }: Catalog,
+  followed: OpenHistory | null,
+): ReturnType<ShippedLog['compare']> {
+  const cursor = newest?.histories.some(({ history }) => history === followed?.name) ? followed?.cursor : undefined;
+  const tips: readonly Cursor[] = newest?.histories.find((log) => log.tips.length > 0)?.tips ?? [];
+  let [hasDiverged, sharesEntries] = [await wasRestoredAfter(member, cursor?.index), false];
+  for (const tip of tips) hasDiverged ||= (await read(member, tip, commit)) === 'diverged';
+  for (const tip of cursor?.digest == null ? tips : [...tips, cursor]) {
+    if (sharesEntries || commit === null || tip.index > commit.index) continue;
+    const entry = await unlessFailed(readEntry(member, tip.index));
+    // Any two clusters can have the same election or the same members at one index.
+    sharesEntries = entry?.kind === 'command' && entry.data.length > 0 && isAtCursor(entry, tip);
+  }
+  return { hasDiverged, sharesEntries };
 }
 
 /** A member that was sent a snapshot has a gap in its log too, but a wider one. */

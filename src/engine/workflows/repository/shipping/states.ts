@@ -1,6 +1,7 @@
 // The states of a shipper, and what it may claim in each. Nothing here reads a file or a clock. A time that is called
 // `at` is by the monotonic clock, and one that is called `atMs` is by the wall clock.
 import type { LogIndex } from '../../../model/raft.ts';
+import type { ClockNote } from '../history/clock-doubts.ts';
 import type { SnapshotRecord } from '../record.ts';
 import type { Batch, Cursor, NoBatch } from './batch.ts';
 
@@ -25,6 +26,9 @@ export interface Proof {
   readonly atMs: number;
   readonly index: LogIndex;
   readonly revision: number | null;
+  /** The member that gave it, and how far the clock of `atMs` was ahead of that member's. */
+  readonly member?: string | undefined;
+  readonly clockAheadMs?: number | undefined;
 }
 
 export interface OpenHistory {
@@ -43,6 +47,8 @@ export interface OpenHistory {
   readonly undecodable?: LogIndex | undefined;
   /** When such an entry last led to a snapshot, in this history or an earlier one. */
   readonly coveredAt?: number | undefined;
+  /** The last of what the repository says about the clocks of its segments. */
+  readonly clockNotes: readonly ClockNote[];
   /** Where its last joined object began when it was resumed. */
   readonly joinedFrom?: LogIndex | undefined;
 }
@@ -82,6 +88,7 @@ export type ShipperInput =
   /** An endpoint has applied the entries up to this index. */
   | { readonly type: 'asked'; readonly index: LogIndex; readonly at: number }
   | { readonly type: 'read'; readonly outcome: NoBatch }
+  | { readonly type: 'clock-noted'; readonly clockNotes: readonly ClockNote[] }
   | { readonly type: 'uploaded'; readonly batch: Omit<Batch, 'content'>; readonly atMs: number }
   /** A round has ended, and the repository is still the same. */
   | { readonly type: 'confirmed'; readonly proof: Proof | null };
@@ -104,6 +111,8 @@ export function transition(state: ShipperState, input: ShipperInput): ShipperSta
       return isFollowing(state) ? afterAsking(state, input.index, input.at) : state;
     case 'read':
       return isFollowing(state) ? afterReading(state, input.outcome) : state;
+    case 'clock-noted':
+      return isFollowing(state) ? { ...state, history: { ...state.history, clockNotes: input.clockNotes } } : state;
     case 'uploaded':
       return isFollowing(state) ? afterUploading(state, input.batch, input.atMs) : state;
     case 'confirmed':

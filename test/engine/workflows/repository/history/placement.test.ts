@@ -1,14 +1,11 @@
 import assert from 'node:assert/strict';
 import {
   contradicts,
-  isStranger,
-  mayBeRefused,
   type Observed,
   placeSnapshot,
-  seemsEmptied,
 } from '../../../../../src/engine/workflows/repository/history/placement.ts';
 import type { Catalog } from '../../../../../src/engine/workflows/repository/history/types.ts';
-import { begun, catalogOf, logOf, refusalAt, reportOn, saved } from './described.ts';
+import { begun, catalogOf, logOf, refusalAt, saved } from './described.ts';
 
 const base = begun(100, 10, { revision: 50 });
 /** A snapshot of entry 100, and a log up to entry 200 of term 3. */
@@ -16,7 +13,14 @@ const shipped = { logs: [logOf(base, [101, 200, 30, 3])] };
 const catalog = catalogOf([base], shipped);
 
 function observe(more: Partial<Observed>): Observed {
-  const facts = { isCurrent: true, applied: null, hasDiverged: false, beginsHistory: false, isShipping: false };
+  const facts = {
+    isCurrent: true,
+    applied: null,
+    hasDiverged: false,
+    sharesEntries: false,
+    beginsHistory: false,
+    isShipping: false,
+  };
   return { ...saved(200, 40, { term: 3 }), ...facts, ...more };
 }
 
@@ -77,7 +81,7 @@ describe('the place of a new snapshot in a described repository', () => {
   });
 
   it('never reuses the number of a refused timeline, or one that a lost record may have had', () => {
-    const place = (...stated: Parameters<typeof catalogOf>) => placeSnapshot(catalogOf(...stated), observe({}));
+    const place = (...stated: Parameters<typeof catalogOf>) => placeSnapshot(catalogOf(...stated), observe({}), true);
     assert.deepEqual(place([]), { relation: 'first', timeline: 1 });
     assert.deepEqual(place([], { unrecorded: [saved(1, 1), saved(2, 2)] }), { relation: 'first', timeline: 3 });
     assert.deepEqual(place([base], { refusal: refusalAt(4, 100) }), { relation: 'replaces', timeline: 5 });
@@ -112,67 +116,5 @@ describe('two described states', () => {
 
   it('are not compared by revisions that may fall', () => {
     assert.equal(contradicts(state, { ...state, index: 110, revision: 1 }, { hasRevisions: false }), false);
-  });
-
-  it('are of one cluster only with the same product, and a common address or a common member and id', () => {
-    const known = { product: 'etcd', clusterId: 'c1', members: ['a', 'b'], addresses: ['a:1', 'b:1'] };
-    const isOther = (more: Partial<typeof known>): boolean => isStranger({ ...known, ...more }, known);
-    assert.equal(isOther({ clusterId: 'c2', members: ['x'], addresses: ['b:1', 'x:1'] }), false);
-    assert.equal(isOther({ members: ['b', 'x'], addresses: ['x:1'] }), false);
-    assert.equal(isOther({ product: 'consul' }), true);
-    assert.equal(isOther({ members: ['x'], addresses: ['x:1'] }), true);
-    assert.equal(isOther({ clusterId: 'c2', addresses: ['x:1'] }), true);
-  });
-});
-
-describe('a cluster that may have started again without its data', () => {
-  /** The highest revision at which it is refused. */
-  function findLimit(given: Catalog, more: Partial<Observed> = {}): number {
-    const revisions = Array.from({ length: 300 }, (_, n) => n + 1);
-    const isRefused = (revision: number) =>
-      seemsEmptied(given, given.timelines[0]!, observe({ index: 300, revision, ...more }));
-    return revisions.findLast(isRefused) ?? 0;
-  }
-
-  it('is refused up to half of the writes, of which each logged entry may have been one', () => {
-    assert.deepEqual([findLimit(catalogOf([base])), findLimit(catalog)], [25, 75]);
-    assert.equal(findLimit(catalogOf([], shipped)), 100);
-  });
-
-  it("is measured by the shipper's last report, if that is about the newest timeline", () => {
-    const reported = (record = base, revision = 60) =>
-      findLimit(catalogOf([base], { ...shipped, shipped: reportOn(record, 180, 25, { revision }) }));
-    assert.deepEqual([reported(), reported(base, 2), reported(begun(1, 1, { timeline: 0 }))], [40, 25, 75]);
-  });
-
-  it('is measured by the snapshot alone if it shows signs of a restore', () => {
-    assert.deepEqual([findLimit(catalog, { clusterId: 'c2' }), findLimit(catalog, { index: 30 })], [25, 30]);
-    const small = catalogOf([{ ...base, revision: 4 }], shipped);
-    assert.equal(findLimit(small, { clusterId: 'c2' }), 10);
-  });
-
-  it('is refused without any write, unless the old cluster had none either', () => {
-    assert.deepEqual(
-      [1, 2].map((revision) => findLimit(catalogOf([saved(100, 10, { revision })]))),
-      [0, 1],
-    );
-  });
-
-  it('is refused below half of the entries if there are no revisions', () => {
-    for (const [hasRevisions, revision] of [
-      [false, 500],
-      [true, null],
-    ] as const) {
-      const given = catalogOf([base], { ...shipped, hasRevisions });
-      const refused = [99, 100].map((index) => seemsEmptied(given, given.timelines[0]!, observe({ index, revision })));
-      assert.deepEqual(refused, [true, false]);
-    }
-  });
-
-  it('stays refused however far it has come, until it has another id or was visibly restored', () => {
-    const isRefused = (clusterId: string | null, revision: number | null): boolean =>
-      mayBeRefused(refusalAt(1, 200), { clusterId, index: 900, revision });
-    assert.deepEqual([isRefused('c1', 900), isRefused(null, null)], [true, true]);
-    assert.deepEqual([isRefused('c2', 900), isRefused('c1', 901)], [false, false]);
   });
 });
