@@ -99,6 +99,10 @@ describe('the admission of a snapshot to a repository of made-up records', () =>
     }
   });
 
+  it('does not let a copy of a Vault on other servers replace its original', () => {
+    assert.equal(verdictOn({ ...VAULT, members: ['m2'], index: 900 }, holding(VAULT)), 'namesake');
+  });
+
   it('rejects a cluster with the old ids that does not continue the backups, however many writes it has', () => {
     for (const snapshot of [EMPTIED, REWOUND, { hasDiverged: true }]) assert.equal(verdictOn(snapshot), 'namesake');
   });

@@ -288,9 +288,6 @@ export function hasExpired(certificate: string | null = null): boolean {
 
 /** The time in the Date header of an answer. Null if there is no answer, or it has none. */
 export async function readDateHeader(client: HttpClient, url: string, timeoutMs: number): Promise<number | null> {
-  const answer = await client.ask(url, { timeoutMs }).catch((error: unknown) => {
-    if (error instanceof NoAnswerError) return null;
-    throw error;
-  });
+  const answer = await client.ask(url, { timeoutMs }).catch(() => null);
   return Date.parse(answer?.headers.date ?? '') || null;
 }

@@ -60,6 +60,8 @@ class Judge {
   private isRefused = false;
   /** Set while the cluster is one that the tool has made from the backups, or that they have taken. */
   private mustBeAccepted = false;
+  /** Set if the tool has made the cluster, and has recorded that. */
+  private isRecorded = false;
   /** Set while the cluster was founded anew, and something shows that. */
   private mustBeRefused = false;
   private mustNameReplacement = false;
@@ -150,7 +152,7 @@ class Judge {
   private replaceKeys(keys: string[]): void {
     this.earlierClusters.push(this.keys);
     this.keys = [...keys];
-    [this.mustBeAccepted, this.mustBeRefused] = [false, false];
+    [this.mustBeAccepted, this.mustBeRefused, this.isRecorded] = [false, false, false];
   }
 
   private async override(): Promise<void> {
@@ -180,6 +182,7 @@ class Judge {
     const takeOver = async (kept: string[], mustBeAccepted: boolean): Promise<void> => {
       this.replaceKeys(kept);
       [this.isEmptySuccessor, this.mustBeAccepted] = [false, mustBeAccepted && this.lost.size === 0];
+      this.isRecorded = this.mustBeAccepted;
       await this.write(count);
       await this.catchUp();
       if (this.isShipping && this.mustBeAccepted) this.count('changes that a shipper has followed');
@@ -225,7 +228,9 @@ class Judge {
       assert.ok(!isFarBehind, 'an empty cluster was accepted');
     const index = await this.world.index();
     // A restored cluster that has overtaken the old one can look like its continuation.
-    if (isOther && index < before.index && this.lost.size === 0) this.mustNameReplacement = true;
+    if (isOther && (index < before.index || this.isRecorded) && this.lost.size === 0) this.mustNameReplacement = true;
+    const [newest] = (await readCatalog(this.world.store)).timelines;
+    assert.ok(this.hasLost || newest!.number <= this.earlierClusters.length + 1, 'one cluster has two timelines');
     const wasReplaced = isOther || this.earlierClusters.length > this.replacementsSeen;
     this.replacementsSeen = this.earlierClusters.length;
     this.hadTwin ||= wasReplaced && index === before?.index && !this.isShipping;

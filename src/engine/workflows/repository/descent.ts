@@ -2,8 +2,6 @@
 // repository, and whoever stores the next snapshot reads it. docs/formats/descent.md describes it.
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { InspectorError } from '../../errors.ts';
-import { resultOrError } from '../../live/failures.ts';
 import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { showDuration } from '../../model/measure-words.ts';
 import type { RecordPlace } from '../../sites/transport.ts';
@@ -139,6 +137,5 @@ export async function recordInStore(open: () => Promise<ObjectStore>, descent: D
 async function inTime<T>(work: Promise<T>): Promise<T | string> {
   const ended = new AbortController();
   const late = sleep(ANSWER_MS, ended.signal).then(() => `no answer within ${showDuration(ANSWER_MS)}`);
-  const result = await Promise.race([resultOrError(work), late]).finally(() => ended.abort());
-  return result instanceof InspectorError ? result.message : result;
+  return Promise.race([work.catch((error: Error) => error.message), late]).finally(() => ended.abort());
 }

@@ -3,7 +3,7 @@ import type { FeatureLevel, ServerSetup } from '../../../live/cluster.ts';
 import type { Connection } from '../../../live/connection.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { HttpClient, readDateHeader } from '../../../system/http.ts';
-import { toUrl } from './etcd-client.ts';
+import { parseEtcdEndpoint, toUrl } from './etcd-client.ts';
 import type { EtcdStatus } from './merge-members.ts';
 import type { LiveMember } from '../../../live/member-list.ts';
 import { probeHttp } from '../../../live/probes.ts';
@@ -29,8 +29,14 @@ export async function readFeatureLevels(
   return levels.flat();
 }
 
-export function readClock({ tls, route, serverName = null }: Connection, endpoint: string, timeoutMs: number) {
-  return readDateHeader(new HttpClient({ tls, route, serverName }), `${toUrl(endpoint, tls)}/version`, timeoutMs);
+export async function readClock({ tls, route, serverName = null }: Connection, endpoint: string, timeoutMs: number) {
+  const socketPath = /^unix:(\/.*)/.exec(parseEtcdEndpoint(endpoint).authority)?.[1];
+  if (socketPath === undefined)
+    return readDateHeader(new HttpClient({ tls, route, serverName }), `${toUrl(endpoint, tls)}/version`, timeoutMs);
+  // A socket that a route leads to is on another machine.
+  return route === undefined
+    ? readDateHeader(new HttpClient({ socketPath }), 'http://localhost/version', timeoutMs)
+    : null;
 }
 
 /** Returns null if there is no answer, or it does not fit the schema. */

@@ -18,8 +18,8 @@ export function openStatusReader(kind: HashicorpKind, connection: Connection): S
   };
 }
 
-/** The question about the leader needs no token, and leaves nothing in an audit log. */
+/** The question about the leader needs no right, and leaves nothing in an audit log. */
 export function readClock(kind: HashicorpKind, connection: Connection, endpoint: string, timeoutMs: number) {
-  const { client, urls } = openApi(kind, { ...connection, endpoints: [endpoint], token: null });
+  const { client, urls } = openApi(kind, { ...connection, endpoints: [endpoint] });
   return readDateHeader(client, `${urls[0]}${APIS[kind].leader.path}`, timeoutMs);
 }

@@ -50,10 +50,14 @@ export function hasKnownIds({ timelines: [newest], contents }: Catalog, own: Ide
   return (hasUniqueId && isNamed) || (findIdSource(own) !== 'data' && overlap(own.members, later));
 }
 
-/** Whether the cluster's id is a part of its data, and that of the newest backups. */
+/**
+ * Whether the cluster's id is a part of its data, and that of the newest backups. A copy on other servers has that id
+ * too, so one of the members has to be the same.
+ */
 export function hasKnownData(catalog: Catalog, own: Identity): boolean {
+  const { clusterId = null, members = [] } = findKnownRecord(catalog) ?? {};
   return (
-    findIdSource(own) === 'data' && own.clusterId !== null && own.clusterId === findKnownRecord(catalog)?.clusterId
+    findIdSource(own) === 'data' && clusterId !== null && own.clusterId === clusterId && overlap(own.members, members)
   );
 }
 
