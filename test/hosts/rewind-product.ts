@@ -56,6 +56,13 @@ export function describeRewind(product: Product): void {
       await waitFor('a complete backup', isComplete, 120_000, 500);
     }
 
+    /** The running shipper has begun this timeline by itself, and a restore would use it. */
+    async function assertFollowed(timeline: number): Promise<void> {
+      await untilShipped();
+      const { data, findings } = JSON.parse((await bed.cli(['snapshot', 'list', '--repo', 'repo', '--json'])).stdout);
+      assert.deepEqual([data.ranges[0].timeline, findings], [timeline, []], shipper.stdout);
+    }
+
     async function assertServes(keys: Record<string, string> | undefined): Promise<void> {
       await bed.waitHealthy();
       for (const n of bed.members) assert.deepEqual(await bed.readAll(n), keys, bed.name(n));
@@ -107,6 +114,7 @@ export function describeRewind(product: Product): void {
       await assertServes(atPoint);
       for (const n of bed.members)
         assert.equal(await bed.root(n, 'ls -A "$1" | grep -e -replay || :', bed.installer.dataDir), '');
+      await assertFollowed(2);
     });
 
     it('does not rewind again without a new confirmation, from any directory', async () => {
@@ -115,6 +123,7 @@ export function describeRewind(product: Product): void {
         const { error, said } = await type(confirmed, 4, directory);
         assert.match(error?.message ?? '', /Every write since then is discarded/, said);
       }
+      assert.doesNotMatch((await type(rewind, 0)).said, /another cluster/);
       await assertServes({ ...atPoint, since: 'the rewind' });
     });
 
@@ -124,6 +133,7 @@ export function describeRewind(product: Product): void {
       await type(`${undo} --execute --confirm ${data.confirm}`, 0);
       for (const n of bed.members) await bed.installer.afterStart?.(bed, n);
       await assertServes(now);
+      await assertFollowed(3);
     });
 
     if (product === 'etcd')

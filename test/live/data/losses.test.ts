@@ -230,6 +230,43 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     tool(['snapshot', 'verify', ...repo, '--max-age', '1s'], 10);
   });
 
+  it('goes by no time of a clock that is 40 s behind, and shows its shipper, also while that waits', async () => {
+    await start();
+    const shipper = follow({ env: shiftClock(-40_000) });
+    const examine = (code: number) => tool(['doctor', ...repo], code).data.protection;
+    const ship = async (count: number): Promise<void> => {
+      await write(count);
+      const index = await store.appliedIndex();
+      await until(
+        'the lease',
+        async () => (await readLease(new DirectoryStore(at('repo'))))?.shipped?.index === index,
+        60_000,
+      );
+      await pause(2500);
+    };
+    await shipper.event('snapshot');
+    await ship(10);
+    const before = ['--before', new Date().toISOString()];
+    await ship(22);
+    const { error, next } = preview(before, 4);
+    assert.equal(error?.rule, 'clock-in-doubt');
+    const counts = [];
+    for (const line of next) counts.push(await countRestored(.../--until \d+/.exec(line)![0].split(' ')));
+    assert.deepEqual(counts, [10, 32]);
+    for (const words of [
+      ['inspect', 'keys'],
+      ['snapshot', 'rehearse'],
+    ])
+      assert.equal(tool([...words, ...repo, ...before], 4).error?.rule, 'clock-in-doubt');
+    assert.match(JSON.stringify(examine(0).checks), /about 4\d s behind that of the servers/);
+
+    await trio.kill('n1');
+    await until('the note', async () => (await readLease(new DirectoryStore(at('repo'))))?.waiting, 60_000);
+    assert.match(examine(3).checks[0].detail, /The shipper on \S+ runs, and waits/);
+    await shipper.interrupt();
+    assert.match(examine(3).checks[0].detail, /no shipper is running/);
+  });
+
   it('lets a standby take over from a shipper whose member was set aside after a restore to an early entry', async () => {
     await start();
     const [client = 0, peer = 0] = await freePorts(2);

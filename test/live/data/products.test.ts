@@ -7,6 +7,7 @@ import { until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
 import { hashicorpBinary } from '../../helpers/hashicorp-servers.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
+import { shiftClock } from './faults.ts';
 import { RunningShipper } from './shipper.ts';
 import { type Keys, startStore, type Store, tool } from './stores.ts';
 
@@ -187,6 +188,12 @@ for (let seed = FIRST; seed <= LAST; seed++)
           assert.deepEqual(await store.readAll(), keys);
         });
       }
+
+      it('compares the clock of a backup with that of the servers', () => {
+        const save = ['snapshot', 'save', '--repo', at('clocks'), ...store.words];
+        assert.deepEqual(tool(save).findings, []);
+        assert.match(tool(save, 0, shiftClock(40_000)).findings[0].message, /ahead of that of the servers/);
+      });
 
       it('restores every key: the newest and those of a time from the repository, those of an entry from a disk', async () => {
         await work(20);
