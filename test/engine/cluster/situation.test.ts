@@ -137,16 +137,17 @@ describe('a course for described hosts', () => {
       assert.match(hint!, /Then save the leader's data/);
   });
 
-  it('rewinds a cluster to a backup with other ids only if they share an address', () => {
+  it('rewinds a cluster to a backup with other ids only if the repository knows it, whatever its addresses', () => {
     const hosts = ['host a state=serving leader', 'host b state=serving', 'host c state=serving'];
     const backup = 'snapshot index=20 revision=10 shipped=50 replay=30 until=30 voters=x,y,z';
-    const refusalAt = (address: string, flags = '') =>
-      decide([...hosts, backup, `flags replace=a,b,c${flags}`], {
+    const refusalAt = (address: string, flags = '', kin = 'x') =>
+      decide([...hosts, `${backup} kin=${kin}`, `flags replace=a,b,c${flags}`], {
         facts: (facts) => ({
           backup: { ...facts.backup!, snapshot: { ...facts.backup!.snapshot, peerAddresses: { x: [address] } } },
         }),
       }).conflict?.message.split(':')[0];
-    assert.equal(refusalAt('10.0.0.1:2380'), undefined);
+    assert.equal(refusalAt('10.0.0.1:2380'), 'other-cluster');
+    assert.equal(refusalAt('10.9.0.1:2380', '', 'a'), undefined);
     assert.equal(refusalAt('10.9.0.1:2380'), 'other-cluster');
     assert.equal(refusalAt('10.9.0.1:2380', ' override=other-cluster'), undefined);
   });
