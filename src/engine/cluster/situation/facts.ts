@@ -36,6 +36,13 @@ export interface Rebuild {
     /** The last terms of the log that is kept. The journal of an older release lacks them. */
     readonly terms?: readonly TermRun[];
   };
+  /** The members that the hosts held before, and how far they had committed. The journal of an older release lacks it. */
+  readonly replaced?: {
+    readonly ids: readonly string[];
+    readonly index: number;
+    /** The timeline that was read from a repository, and where it ended. */
+    readonly backups?: { readonly timeline: number; readonly index: number; readonly isNewest: boolean };
+  };
   readonly isKubernetes: boolean;
   /** Set for a restore, except in the journal of an older release. */
   readonly backup?: RestoredBackup;
@@ -92,6 +99,8 @@ export interface BackupFacts {
   readonly flag: '--snapshot' | '--repo';
   /** Set if the operator has named a point to go back to. It completes "its state ". */
   readonly point?: string | undefined;
+  /** The members of all clusters that the repository holds, or that were restored from those. */
+  readonly kin?: readonly string[];
   /** The last entry that the log of the repository proves committed, or 0. */
   readonly shippedTo: number;
   /** Absent if the snapshot does not say when it was taken. */
