@@ -82,8 +82,6 @@ function placeOnHost(host: Host, record: string): RecordPlace {
   };
 }
 
-export { stateDirectory };
-
 function placeOnThisMachine(record: string): RecordPlace {
   const directory = path.join(stateDirectory(), 'changes', record);
   const attempt = async <T>(work: () => T): Promise<T> => {

@@ -239,7 +239,7 @@ export async function runScript(
   signal?.removeEventListener('abort', onAbort);
 
   if (failures.length > 0) throw failures[0];
-  if (seen.code?.startsWith(BARRED) === true) throw lockLost(host, parseHolder(seen.code.slice(BARRED.length)));
+  throwIfBarred(host, seen.code);
   if (seen.code === 'noexec')
     return { reached: 'shell', words: '', exitCode, startError, isLate: false, mayNotExecute: true };
   if (seen.code !== null) return { code: Number(seen.code), stdout: stdout.text(), stderr: stderr.text() };
@@ -251,6 +251,10 @@ export async function runScript(
     startError,
     isLate: seen.isLate,
   };
+}
+
+function throwIfBarred(host: string, code: string | null): void {
+  if (code?.startsWith(BARRED) === true) throw lockLost(host, parseHolder(code.slice(BARRED.length)));
 }
 
 function reachedAtStart({ isElevated }: ScriptCall): Unfinished['reached'] {

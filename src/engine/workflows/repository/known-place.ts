@@ -4,7 +4,7 @@ import path from 'node:path';
 import { z } from 'zod';
 import { RefusedError } from '../../errors.ts';
 import { tryParseJson } from '../../model/is-record.ts';
-import { stateDirectory } from '../../sites/record-places.ts';
+import { stateDirectory } from '../../system/state-directory.ts';
 import { makeDirectories, readSmallFile, replaceDurably } from '../../system/durable.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';

@@ -5,7 +5,7 @@ import { RefusedError } from '../../errors.ts';
 import type { ChangeRecord } from '../../model/change-record.ts';
 import { commandText, placeholder } from '../../model/command.ts';
 import type { Records } from '../../operations/change/records.ts';
-import { stateDirectory } from '../../sites/record-places.ts';
+import { stateDirectory } from '../../system/state-directory.ts';
 import { orElse } from '../../system/or-else.ts';
 import { pathExists } from '../../system/permission.ts';
 import { type UpgradeEvent, UpgradeJournal } from './upgrade-journal.ts';

@@ -12,6 +12,7 @@ import { findOtherChanges } from '../../../operations/change/notices.ts';
 import type { Records } from '../../../operations/change/records.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import { type Course, hostsWith } from './course.ts';
+import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { Survey } from './survey.ts';
 
@@ -68,6 +69,11 @@ export async function claimCluster(
 }
 
 /** Lets a suspended command that holds only the key notice that the cluster has been rebuilt. */
-export async function endEarlierClaim({ hosts }: Course, access: ClusterAccess): Promise<void> {
+export async function endEarlierClaim(
+  { hosts }: Course,
+  { rebuild }: RunJournal,
+  { access, within }: RunOptions,
+): Promise<void> {
+  if (rebuild === null || within !== undefined) return;
   await unlessFailed(withConnection(access.open(hosts.map(({ host }) => host.server)), removeRebuiltClaim));
 }

@@ -103,7 +103,8 @@ class Run {
   private records = NO_RECORDS;
   private earlierLoss: StatedLoss | null = null;
   private leftDrill = NO_DRILL;
-  private leftRewind: string | null = null;
+  /** The notice of a rewind that this run does not carry out. Its last screen repeats it. */
+  private leftRewind: string[] = [];
   private isBegun = false;
   private serversNow: RunReport['serversNow'];
   private readonly startedAt = new Date().toISOString();
@@ -256,7 +257,8 @@ class Run {
     this.leaveCase(await whyRebuildIsGone(this.runCase, survey, options));
     const leftRewind = describeLeftRewind(this.runCase.journal, options);
     if (leftRewind !== null) {
-      this.notices.add((this.leftRewind = leftRewind));
+      this.leftRewind = [leftRewind];
+      this.notices.add(leftRewind);
       this.runCase.abandon();
     }
     refuseOtherTarget(this.runCase.journal, options);
@@ -370,7 +372,7 @@ class Run {
       const [pods, returned] = await Promise.all([
         awaitReadyPods(survey, true),
         describeReturnedVoters(course),
-        options.within === undefined && journal.rebuild !== null && endEarlierClaim(course, options.access),
+        endEarlierClaim(course, journal, options),
       ]);
       const strength = judgeOutcome(health, preview.voters.wanted);
       const { notes, sourceCheck, hasRepaired } = await checking.finish(strength === 'done');
@@ -384,7 +386,7 @@ class Run {
       const report = {
         ...incident,
         ...(sourceCheck && { sourceCheck }),
-        risks: [...new Set([this.leftRewind ?? [], returned, incident.risks, notes].flat())],
+        risks: [...new Set([...this.leftRewind, ...returned, ...incident.risks, ...notes])],
       };
       await keepReport(report, options.tool);
       await recordInRepository(this.backup, report, options);
