@@ -82,7 +82,8 @@ describe('LMDB on a real disk', () => {
     try {
       await prepared(directory);
       const trace = path.join(directory, 'trace');
-      const traced = ['-f', '-y', '-e', `trace=${calls}`, '-o', trace, process.execPath, ...CHILD];
+      // Without -z, a call that overlaps with one of another thread is split over two lines.
+      const traced = ['-f', '-z', '-y', '-e', `trace=${calls}`, '-o', trace, process.execPath, ...CHILD];
       assert.equal(spawnSync('strace', [...traced, 'three', directory, how], { cwd: ROOT }).status, 0);
       return (await fs.readFile(trace, 'utf8')).split('\n');
     } finally {
