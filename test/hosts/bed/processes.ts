@@ -61,6 +61,8 @@ export class Running {
     const { pid } = this;
     if (pid === null) this.child.kill(signal);
     else sendSignal(-pid, signal);
+    // nsenter stops itself when its program is stopped.
+    if (signal === 'SIGCONT') this.child.kill(signal);
     return this.ended;
   }
 
