@@ -26,7 +26,8 @@ function shorten(line: string, { event }: ChangeStory): string {
     return `${line} --skip-rehearsal`;
   if (!isExecution(line) || line.includes('--timeout')) return line;
   // An upgrade applies the limit to each member, and a change of the members to the whole command.
-  if (line.startsWith('raft-inspector upgrade run ')) return `${line} --timeout 25s --soak 0s`;
+  if (line.startsWith('raft-inspector upgrade run '))
+    return `${line.replace(' --soak 0s', '')} --timeout 25s --soak 0s`;
   if (!line.startsWith('raft-inspector member ')) return line;
   // A host without power slows down every look at the cluster.
   return `${line} --timeout ${event === 'power' ? 150 : 75}s`;
