@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { chance } from '../../crash/recorded.ts';
+import { RunningCli } from '../../helpers/cli-process.ts';
 import { ensureBuilt, runCli } from '../../helpers/cli.ts';
 import { until } from '../../helpers/lab.ts';
 import { pause } from '../../helpers/pause.ts';
@@ -189,10 +190,12 @@ for (let seed = FIRST; seed <= LAST; seed++)
         });
       }
 
-      it('compares the clock of a backup with that of the servers', () => {
+      it('compares the clock of a backup with that of the servers', async () => {
         const save = ['snapshot', 'save', '--repo', at('clocks'), ...store.words];
         assert.deepEqual(tool(save).findings, []);
-        assert.match(tool(save, 0, shiftClock(40_000)).findings[0].message, /ahead of that of the servers/);
+        const shifted = new RunningCli([...save, '--json'], shiftClock(40_000));
+        assert.equal(await shifted.ended, 0);
+        assert.match(shifted.stdout, /ahead of that of the servers/);
       });
 
       it('restores every key: the newest and those of a time from the repository, those of an entry from a disk', async () => {

@@ -84,7 +84,8 @@ export async function saveToRepository(
   const clock = new CheckedClock();
   await clock.compare(
     source,
-    earlier.find(({ isLeader }) => isLeader) ?? earlier.find(({ state }) => state === 'serving'),
+    earlier.find(({ isLeader }) => isLeader) ??
+      earlier.find(({ state }) => state === 'serving' || state === 'no-leader'),
   );
 
   const askedAt = new Date(Date.now()).toISOString();
