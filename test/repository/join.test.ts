@@ -88,7 +88,7 @@ describe('joined segments, in a repository that the test builds', function () {
       store.requests = 0;
       assert.equal(await readToEnd(store), seconds);
       console.log(`      ${store.requests} requests`);
-      assert.ok(store.requests <= Math.floor(seconds / 256) + (seconds % 256) + 15);
+      assert.ok(store.requests <= Math.floor(seconds / 256) + (seconds % 256) + 16);
     });
 
   it('can be unpacked with tar', async () => {

@@ -251,14 +251,14 @@ export class Gate {
   }
 
   private async checkServer({ name, permit }: Stop): Promise<void> {
-    if (permit.kind === 'confirmed-outage' && permit.seen !== undefined) {
-      const { access, server, state } = permit.seen;
-      const refusal = refuseOtherServer(name, state, await access.ask(server, ASK_MS));
-      if (refusal !== null) throw refusal;
-    }
-    if (permit.kind !== 'idle') return;
-    const { access, server } = permit;
-    if ((await access.ask(server, ASK_MS)).state !== 'serving') return;
+    const seen = permit.kind === 'confirmed-outage' ? permit.seen : undefined;
+    const asked = permit.kind === 'idle' ? permit : seen;
+    if (asked === undefined) return;
+    const { access, server } = asked;
+    const now = await access.ask(server, ASK_MS);
+    const refusal = seen && refuseOtherServer(name, seen.state, now);
+    if (refusal != null) throw refusal;
+    if (seen !== undefined || now.state !== 'serving') return;
     // A server names its leader for a while after the majority is lost.
     const probe = withConnection(access.open([server]), (cluster) => cluster.probe({ timeoutMs: ASK_MS }));
     if ((await unlessFailed(probe)) !== null) throw refuseServingMember(name);

@@ -123,6 +123,21 @@ describe('the gate', () => {
     assert.equal((await gate.admit(stops)).length, 2);
   });
 
+  it('stops no server for a confirmed outage that has become another one', async () => {
+    const state = { state: 'serving', clusterId: 'c1', memberId: 'm1' };
+    const admit = (now: object) => {
+      const seen = { server: {}, access: { ask: async () => ({ ...state, ...now }) }, state };
+      return new Gate().admit([{ name: 'n1', service: null, permit: { kind: 'confirmed-outage', seen } as never }]);
+    };
+    await assert.rejects(admit({ clusterId: 'c2' }), {
+      rule: 'hosts-changed',
+      message: /cluster id c2 now, and had c1/,
+    });
+    await assert.rejects(admit({ memberId: 'm2' }), { rule: 'hosts-changed', message: /member id m2/ });
+    for (const now of [{}, { state: 'closed', clusterId: null, memberId: null }])
+      assert.equal((await admit(now)).length, 1);
+  });
+
   it("takes the majority away for a drill's fault, and records it as one", async () => {
     given(member('n1'), member('n2'), down('n3'));
     const [pass] = await gate.admit([stopOf('n2', { kind: 'drill-fault' })]);

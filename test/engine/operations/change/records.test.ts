@@ -200,3 +200,16 @@ describe('a record of format 1', () => {
     assert.deepEqual(events, ['run', 'restart', 'failed']);
   });
 });
+
+describe('a record of format 2', () => {
+  it('gives the plan, the journal and the machines of its rollback', async () => {
+    const text = fs.readFileSync(new URL('../../../../fixtures/cases/records/upgrade-2.json', import.meta.url), 'utf8');
+    const records = await readRecords([
+      { name: 'etcd-1', read: async () => new Map([['upgrade.json', text]]) } as never,
+    ]);
+    const record = records.found.upgrade as ChangeRecord;
+    assert.deepEqual([record.command, recordedPlan(record)?.plan.members.length], ['upgrade abort', 5]);
+    assert.equal(findMissingEvents(records, record.id, []).at(-1)?.event, 'done');
+    assert.equal(new Set(record.hosts.flatMap(({ machine }) => machine?.links)).size, 4);
+  });
+});

@@ -141,10 +141,17 @@ describe('doctor with a list of hosts', () => {
       overrides: [],
       connection: {},
     });
-    const { update, ...intent } = describeUpgrade(plan, [
-      { planId: '', at: '2027-01-01T00:00:00Z', event: 'fault', member: 'n3' },
-    ]);
-    const { text, next } = await doctor('etcd', members, THREE, undefined, { ...intent, ...update?.(), isOpen: false });
+    const {
+      update,
+      journal: listLines,
+      ...intent
+    } = describeUpgrade(plan, [{ planId: '', at: '2027-01-01T00:00:00Z', event: 'fault', member: 'n3' }]);
+    const { text, next } = await doctor('etcd', members, THREE, undefined, {
+      ...intent,
+      ...update?.(),
+      lines: listLines?.(),
+      isOpen: false,
+    });
     assert.deepEqual(next, [
       'raft-inspector upgrade abort --roll-back --profile prod',
       'raft-inspector upgrade run --to 0.2.0 --check <command> --profile prod',

@@ -81,8 +81,8 @@ describe('the rollback of an upgrade', () => {
   it('keeps its snapshot and its knowledge of leaders when a corrected release follows a bad one', () => {
     const snapshot = { file: 'n1:/snapshot', bytes: 1, sha256: '', takenAt: null };
     const journal = stamped({ event: 'snapshot', snapshot }, ...upgraded('n2'), { event: 'hand-over', member: 'n2' });
-    const { update, ...intent } = describeUpgrade(upgrade(), journal);
-    const records = { found: { upgrade: { ...intent, ...update?.() } } } as unknown as Records;
+    const { update, journal: listLines, ...intent } = describeUpgrade(upgrade(), journal);
+    const records = { found: { upgrade: { ...intent, ...update?.(), lines: listLines?.() } } } as unknown as Records;
     const next = { ...upgrade(), planId: 'second', to: '1.21.5' };
     const inherited = stamped(...findEarlierHistory(records, list, next, []));
     assert.deepEqual([snapshotOf(next, inherited), needsSnapshot(next, inherited)], [snapshot, false]);
@@ -158,11 +158,14 @@ describe('a rollback without some members', () => {
 
   it('is what doctor advises first after a failed check, and no command goes on without that check', () => {
     const advise = (isOpen: boolean, list: MemberList, events = failed) => {
-      const { update, ...intent } = describeUpgrade(
-        { ...upgrade('etcd', five()), checkCommands: ['./smoke-test'] },
-        events,
-      );
-      const records = { found: { upgrade: { ...intent, ...update?.(), isOpen } } } as unknown as Records;
+      const {
+        update,
+        journal: listLines,
+        ...intent
+      } = describeUpgrade({ ...upgrade('etcd', five()), checkCommands: ['./smoke-test'] }, events);
+      const records = {
+        found: { upgrade: { ...intent, ...update?.(), lines: listLines?.(), isOpen } },
+      } as unknown as Records;
       return listWaysOn(records, list, { host: 'a' })?.map((each) =>
         formatCommand(each).replace('raft-inspector ', ''),
       );

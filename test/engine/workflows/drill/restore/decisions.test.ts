@@ -113,7 +113,13 @@ describe('--allow-address', () => {
 describe('the record beside a cut', () => {
   const text = fs.readFileSync(path.join(ROOT, 'fixtures/cases/restore-drill-record.json'), 'utf8');
 
-  it('is read in its first format', () => assert.deepEqual(parseCutRecord(text), JSON.parse(text)));
+  it('is read in its first format', () => {
+    const stored = JSON.parse(text);
+    assert.deepEqual(parseCutRecord(text), {
+      ...stored,
+      spares: stored.spares.map((each) => ({ ...each, machine: null })),
+    });
+  });
 
   it('proves nothing if its id could name other changes', () => {
     for (const id of ['', 'drill', '../x', 'drill-2027-01-02-*'])
