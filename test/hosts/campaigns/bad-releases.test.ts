@@ -141,6 +141,8 @@ for (const product of ['etcd', 'vault'] as const)
       assert.match(done.problem, new RegExp(`${name} is down, so the rollback leaves it out`), done.said);
       const versions = done.data.members.flatMap(({ isLeftOut, version }) => (isLeftOut ? [] : [version]));
       assert.deepEqual([done.data.state, versions], ['done', [from, from, from, from]], done.said);
-      await bed().waitHealthy(bed().members.filter((n) => n !== dead));
+      await bed().powerOn(dead);
+      await bed().startService(dead);
+      await bed().waitHealthy();
     });
   });
