@@ -40,7 +40,8 @@ for (const product of ['consul', 'etcd'] as const)
         'the warnings of doctor',
         async () => {
           const { exit, data, next, said } = await doctor(bed());
-          assert.deepEqual([exit.code, data.diagnosis, data.unexamined, next], [0, null, [bed().name(4)], []], said);
+          // The endpoint of the retired host cannot be read.
+          assert.deepEqual([exit.code, data.diagnosis, data.unexamined, next], [11, null, [bed().name(4)], []], said);
           assert.match(said, new RegExp(`the member on ${bed().name(3)} was removed on purpose`));
         },
         90_000,
