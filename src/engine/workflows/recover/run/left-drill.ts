@@ -62,8 +62,8 @@ export async function findLeftDrill(hosts: readonly SurveyedHost[], options: Run
 }
 
 /**
- * Returns the id of the drill whose copy a host has. A copy whose cut has fallen may be in real use, and counts as any
- * other data. Behind a cut that stands, the data decides, and not the name of its host.
+ * Returns the id of the drill whose copy a host has. A copy that is no longer isolated may be in real use, and counts
+ * as any other data. On an isolated host, the copy is recognised by its data, not by the name of the host.
  * @throws {InspectorError} If that data cannot be listed. A copy must not be taken for production.
  */
 async function findDrillOf(
