@@ -7,6 +7,7 @@ import { typedConnection, withUpgrade } from '../../cli/upgrade/plan-file.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
 import { isOver, type UpgradeReport, upgradeReport } from '../../engine/workflows/upgrade/upgrade-report.ts';
 import { findChanges } from '../../engine/operations/change/connected-cluster.ts';
+import { withPresentMembers } from '../../engine/workflows/upgrade/absent-members.ts';
 import { listLackedCommands, readEvents, refuseOtherCluster } from '../../engine/workflows/upgrade/find-upgrade.ts';
 
 const TIMEOUT_MS = 10_000;
@@ -25,11 +26,12 @@ be verified.`;
     const { args, flags } = await this.parse(UpgradeStatus);
     return withUpgrade(args.plan, flags, async (found, opened, records) => {
       const { cluster, hosts } = opened;
-      const { plan } = found;
       const list = await cluster.memberList({ timeoutMs: this.globals.timeout ?? TIMEOUT_MS });
-      refuseOtherCluster(plan, list, cluster);
+      refuseOtherCluster(found.plan, list, cluster);
       await opened.compareHosts(list);
-      const report = upgradeReport(plan, list, readEvents(found, records, found.isNamed));
+      const events = readEvents(found, records, found.isNamed);
+      const plan = withPresentMembers(found.plan, list, events, records);
+      const report = upgradeReport(plan, list, events);
       const others = await findChanges(opened, list, ({ id }) => id === plan.planId);
       const lacked = Object.fromEntries(
         listLackedCommands(found)

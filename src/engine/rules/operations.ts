@@ -77,7 +77,7 @@ export const UPGRADES = {
       remedy: 'Correct the endpoints, or plan again.',
     },
     'membership-moved': {
-      cause: 'The membership has changed since the plan was made.',
+      cause: 'The membership has changed since the plan was made, or while it was running.',
       remedy: 'Find out who changed it, then plan again.',
     },
     'not-settled': {

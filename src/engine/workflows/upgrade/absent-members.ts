@@ -1,47 +1,52 @@
-// A rollback needs a majority that can spare the member which it stops, and not every member that the upgrade began with.
+// An upgrade that has begun goes on with the members that the cluster has now. A rollback needs only a majority that can
+// spare the member which it stops.
+import { withRecordedRemoval } from '../../cluster/changes.ts';
 import { refuseStop } from '../../cluster/may-stop.ts';
-import { type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
+import { type MemberList, memberOf } from '../../live/member-list.ts';
 import { type Finding, finding } from '../../model/finding.ts';
+import type { Records } from '../../operations/change/records.ts';
 import { productNamed } from '../../products/index.ts';
 import { isUpgraded, listRemaining, type UpgradeEvent } from './upgrade-journal.ts';
-import { asPlannedMembers, type UpgradePlan } from './upgrade-plan.ts';
+import { asPlannedMembers, type PlannedMember, toPlannedMember, type UpgradePlan } from './upgrade-plan.ts';
 
 type Absent = NonNullable<UpgradePlan['absent']>[number];
 
 /**
- * Gives a rollback the members that the cluster has now. A product whose servers join by themselves also drops one that
- * is only down, so its member counts as removed only if a command has removed it.
- * @param wasRemoved Whether a recorded change has removed the member with this id.
+ * Gives a rollback, or an upgrade that has begun, the members that the cluster has now. A product whose servers join by
+ * themselves also drops one that is only down, so its member is gone only if a command has removed it, or another has its place.
  */
 export function withPresentMembers(
   plan: UpgradePlan,
   listed: MemberList,
   events: readonly UpgradeEvent[],
-  wasRemoved: (id: string) => boolean,
+  { found }: Pick<Records, 'found'>,
 ): UpgradePlan {
-  if (plan.rollBack === undefined) return plan;
   const list = asPlannedMembers(plan, listed);
+  const isRollBack = plan.rollBack !== undefined;
+  const has = (kind: UpgradeEvent['event']): boolean => events.some(({ event }) => event === kind);
+  const isBegun = has('restart') || (found.upgrade?.id === plan.planId && found.upgrade.isOpen);
+  if (!isRollBack && (!isBegun || list.leader === null || !plan.members.some(({ id }) => memberOf(list, id))))
+    return plan;
   const earlier = (plan.absent ?? []).filter(({ id, reason }) => reason === 'removed' && !memberOf(list, id));
   if (list.leader === null) return { ...plan, absent: earlier };
   const { joinsByItself } = productNamed(plan.kind).membership;
+  const added = list.members
+    .filter(({ id }) => !plan.members.some((each) => each.id === id))
+    .filter((member) => isRollBack || !has('done') || isUpgraded(plan, member, events))
+    .map((member) => toPlannedMember(list, member));
+  const isReplaced = ({ name, address }: PlannedMember): boolean =>
+    added.some((each) => each.name === name || each.address === address);
+  const isRemoved = ({ id }: PlannedMember): boolean =>
+    !joinsByItself || withRecordedRemoval(list, id, found.member ?? null).removedIds.includes(id);
   const isBeingRebuilt = (id: string) => events.some(({ event, member }) => event === 'set-aside' && member === id);
-  const removed = plan.members.filter(
-    ({ id }) => memberOf(list, id) === undefined && (!joinsByItself || wasRemoved(id)) && !isBeingRebuilt(id),
+  const gone = plan.members.filter(
+    (each) => memberOf(list, each.id) === undefined && (isRemoved(each) || isReplaced(each)) && !isBeingRebuilt(each.id),
   );
   const kept = plan.members
-    .filter((member) => !removed.includes(member))
+    .filter((member) => !gone.includes(member))
     .map((member) => ({ ...member, role: joinsByItself ? member.role : (memberOf(list, member.id) ?? member).role }));
-  const added = list.members
-    .filter(({ id }) => !kept.some((each) => each.id === id))
-    .map(({ id, version, role, addresses }) => ({
-      id,
-      name: nameOf(list, id),
-      version,
-      role,
-      address: addresses[0] ?? '',
-    }));
-  const absent = [...earlier, ...removed.map(({ id, name }) => ({ id, name, reason: 'removed' as const }))];
-  return { ...plan, members: [...kept, ...added], absent };
+  const removed = gone.filter((each) => !isReplaced(each)).map(({ id, name }): Absent => ({ id, name, reason: 'removed' }));
+  return { ...plan, members: [...kept, ...added], ...(isRollBack && { absent: [...earlier, ...removed] }) };
 }
 
 /**

@@ -1,6 +1,5 @@
 // Carries out an upgrade or a rollback under the lock, and reports how it has ended.
 import { InspectorError, OvertakenError, RefusedError, UsageError } from '../../errors.ts';
-import { withRecordedRemoval } from '../../cluster/changes.ts';
 import { findTrouble } from '../../live/cluster-checks.ts';
 import { resultOrError, unlessFailed } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
@@ -84,9 +83,7 @@ export async function prepareUpgrade(request: UpgradeRequest, options: RestartOp
   const healthyAtMs = findTrouble(list) === null ? REAL_CLOCK.nowMs() : undefined;
   const inherited = request.inherit(records, request.events).map((each) => ({ ...each, planId: found.planId, at: '' }));
   const events = [...request.events, ...inherited];
-  const wasRemoved = (id: string) =>
-    withRecordedRemoval(list, id, records.found.member ?? null).removedIds.includes(id);
-  const present = withPresentMembers(found, list, events, wasRemoved);
+  const present = withPresentMembers(found, list, events, records);
   const means = await openMeans({ ...request, plan: present }, options);
   const plan = withoutDownMembers(present, list, events, (id) => means.hosts?.isOutOfReach(id) === true);
   const shown = upgradeReport(plan, list, events);

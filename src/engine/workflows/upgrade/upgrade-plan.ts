@@ -78,6 +78,12 @@ export const UPGRADE_PLAN = z.object({
 
 export type UpgradePlan = z.output<typeof UPGRADE_PLAN>;
 
+export type PlannedMember = z.output<typeof member>;
+
+export function toPlannedMember(list: MemberList, { id, version, role, addresses }: LiveMember): PlannedMember {
+  return { id, name: nameOf(list, id), version, role, address: addresses[0] ?? '' };
+}
+
 export function isAbsent({ absent = [] }: UpgradePlan, id: string): boolean {
   return absent.some((each) => each.id === id);
 }
@@ -139,13 +145,7 @@ export function planUpgrade(list: MemberList, { planId, createdAt, tool, kind, t
     clusterId: list.clusterId,
     from,
     to,
-    members: restartOrder(list).map(({ id, version, role, addresses }) => ({
-      id,
-      name: nameOf(list, id),
-      version,
-      role,
-      address: addresses[0] ?? '',
-    })),
+    members: restartOrder(list).map((each) => toPlannedMember(list, each)),
     wayBack: judgeWayBack(kind, from, to, 0, list.members.length).explanation,
     ...facts,
   };

@@ -119,7 +119,7 @@ describe('a rollback without some members', () => {
   function prepare(kind: ClusterKind, now: MemberList, { before = five(), lost = '', removed = '' } = {}) {
     const back = planRollBack(upgrade(kind, before), now, failed, true);
     const events = stamped(...findFaults(back, now, failed, []));
-    const present = withPresentMembers(back, now, events, (id) => id === removed);
+    const present = withPresentMembers(back, now, events, { found: { member: { members: ['n1'], leaving: [[removed]] } } });
     const plan = withoutDownMembers(present, now, events, (id) => id === lost);
     const absent = plan.absent?.map(({ id, reason }) => `${id} ${reason}`);
     return { plan, events, absent, left: listRemaining(plan, now, events).map(({ id }) => id) };
@@ -218,5 +218,38 @@ describe('whether a member may stop', () => {
     assert.match(ask({ n3: { matchIndex: 4 } }) ?? '', /n3 has not caught up/);
     assert.match(ask({ n3: { matchIndex: 5 } }, 'n3') ?? '', /restarts n3 may still be running/);
     assert.equal(ask({ n1: DOWN, n2: DOWN, n3: DOWN }), 'there is no leader');
+  });
+});
+
+describe('an upgrade whose members change', () => {
+  const begun = stamped(...upgraded('n2'), { event: 'restart', member: 'n3' }, { event: 'stopped', member: 'n3' });
+  const [n1, n2, n3] = cluster({ n2: { version: NEW } }).members;
+  const successor = { ...n3, id: 'new' };
+  const follow = (kind: ClusterKind, members: LiveMember[], events = begun, found = {}) =>
+    withPresentMembers(upgrade(kind), listOf(members), events, { found });
+  const idsOf = ({ members }) => members.map(({ id }) => id).toSorted();
+
+  for (const kind of ['etcd', 'consul', 'nomad', 'vault'] as const)
+    it(`goes on with the server of ${kind} that a repair has given a new id`, () => {
+      const [plan, list] = [follow(kind, [n1, n2, successor]), listOf([n1, n2, successor])];
+      assert.equal(findMissingMember(list, plan), null);
+      assert.deepEqual(idsOf({ members: listRemaining(plan, list, begun) }), ['n1', 'new']);
+      assert.deepEqual(describeAbsent(plan, list), []);
+    });
+
+  it('takes in an added member and leaves a removed one out, but waits for one that Consul has only dropped', () => {
+    const n4 = member('n4', { version: OLD });
+    assert.deepEqual(idsOf(follow('etcd', [n1, n2, n4])), ['n1', 'n2', 'n4']);
+    assert.equal(findMissingMember(listOf([n1, n2]), follow('consul', [n1, n2])), 'n3 is not a member now');
+  });
+
+  it('is refused before it has begun, after its end, and if no member is left', () => {
+    const assertRefused = (members: LiveMember[], events = begun) =>
+      assert.throws(() => findMissingMember(listOf(members), follow('etcd', members, events)), /membership-moved/);
+    assertRefused([n1, n2, successor], stamped({ event: 'run' }));
+    assertRefused([n1, n2, successor], [...begun, ...stamped({ event: 'done' })]);
+    assertRefused([n1, n2, n3].map((each) => ({ ...each, id: `other-${each.id}` })));
+    const recorded = { upgrade: { id: PLAN_ID, isOpen: true } };
+    assert.deepEqual(idsOf(follow('etcd', [n1, n2, successor], [], recorded)), ['n1', 'n2', 'new']);
   });
 });
