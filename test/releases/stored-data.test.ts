@@ -7,6 +7,8 @@ import { refuseOldUpgrade } from '../../src/engine/workflows/upgrade/find-upgrad
 import { readRecords } from '../../src/engine/operations/change/records.ts';
 import { undoDataChange } from '../../src/engine/sites/data.ts';
 import { fingerprintTree } from '../../src/engine/system/tree.ts';
+import { buildRunPage } from '../../src/engine/workflows/recover/report/page.ts';
+import { readLatestReport } from '../../src/engine/workflows/recover/run/report.ts';
 import { followRecord } from '../../src/engine/workflows/recover/run/follow-record.ts';
 import { RunJournal } from '../../src/engine/workflows/recover/run/journal.ts';
 import { refuseOldRun } from '../../src/engine/workflows/recover/run/old-case.ts';
@@ -147,6 +149,11 @@ for (const release of fs.readdirSync(FIXTURES).filter((name) => /^\d/.test(name)
           assert.match(stdout, /(?<!NOT )RECOVERED[^]*3 of 3/);
           refuseOldRun(new RunJournal(at('case')));
           await assertUndoes(at('case'));
+        });
+
+        it('has the same report in its journal as in the answer that it has kept', async () => {
+          const kept = { ...JSON.parse(fs.readFileSync(at('case/run.json'), 'utf8')), caseDir: at('case') };
+          assert.deepEqual(await buildRunPage(readLatestReport(at('case'))), await buildRunPage(kept));
         });
 
         it(`is reported if it was killed, and ${isOld ? 'not ' : ''}continued`, () => {

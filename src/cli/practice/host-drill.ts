@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { EXIT, InspectorError } from '../../engine/errors.ts';
 import type { LiveCluster } from '../../engine/live/cluster.ts';
+import { resultOrError } from '../../engine/live/failures.ts';
 import { formatCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { showList } from '../../engine/model/measure-words.ts';
@@ -10,10 +11,10 @@ import {
   type DrillHostOptions,
   DrillHosts,
   findAllServers,
-  refuseOtherHosts,
+  findUnfinishedDrill,
 } from '../../engine/workflows/drill/staging/drill-hosts.ts';
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/drill-plan.ts';
-import { findUnfinishedDrill, DrillJournal } from '../../engine/workflows/drill/staging/drill-journal.ts';
+import { DrillJournal } from '../../engine/workflows/drill/staging/drill-journal.ts';
 import { surveyHosts } from '../../engine/workflows/drill/staging/survey-hosts.ts';
 import { findStoredValues } from '../../engine/workflows/drill/staging/left-cases.ts';
 import { type OwnCluster, withOwnCluster } from '../../engine/workflows/drill/staging/own-cluster.ts';
@@ -53,9 +54,9 @@ export async function previewHostDrill(
 ): Promise<Answer<HostDrillPlan | InterruptedDrill>> {
   const scenario = scenarioNamed(source.file.scenario);
   refuseScenario(scenario, 'hosts');
-  const earlier = findUnfinishedDrill(history);
+  const servers = await resultOrError(findAllServers(options.hosts, options.hints));
+  const earlier = await findUnfinishedDrill(history, servers instanceof InspectorError ? [] : servers, options.hosts);
   if (earlier !== null) {
-    refuseOtherHosts(earlier, options);
     const message = `an earlier drill on ${showList(earlier)} is still running, or was interrupted`;
     const fix = 'With --execute, the cluster is first brought back to full strength';
     const stored = findStoredValues(history);
@@ -72,8 +73,8 @@ export async function previewHostDrill(
       ],
     };
   }
+  if (servers instanceof InspectorError) throw servers;
   const seed = source.file.seed ?? newSeed();
-  const servers = await findAllServers(options.hosts, options.hints);
   const planned = await surveyHosts(servers, scenario, { ...source.file, seed }, '<run>', { ...options, history });
   const { plan, obstacle } = planned;
   if (obstacle !== null) {

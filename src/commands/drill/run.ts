@@ -199,7 +199,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
     }
   }
 
-  private hostOptions({ hosts, hints, access }: OpenedHosts, flags: DrillFlags): HostDrillRequest['options'] {
+  private hostOptions({ hosts, names, hints, access }: OpenedHosts, flags: DrillFlags): HostDrillRequest['options'] {
     const { root, version } = this.config;
     const { user } = clientEnvironment(PREFERRED_KIND, process.env);
     const rehearsal = { program: toolProgram(root), binary: undefined, encryption: parseKeySource(flags), user };
@@ -212,6 +212,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
     };
     return {
       hosts,
+      names,
       hints,
       access,
       tool: version,

@@ -25,7 +25,8 @@ import { warningLines } from '../../cli/render/screen.ts';
 import { HostError } from '../../engine/sites/host.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { orElse } from '../../engine/system/or-else.ts';
-import { readRunOfPlan } from '../../engine/workflows/recover/report/read-case.ts';
+import { hasMadePlan } from '../../engine/workflows/recover/report/read-case.ts';
+import { readLatestReport } from '../../engine/workflows/recover/run/report.ts';
 import { findWorkArea } from '../../engine/operations/install/work-area.ts';
 import { readResult, VERIFICATION_FILE } from '../../engine/operations/install/case/case-results.ts';
 import { planCommand, undoCommand } from '../../engine/operations/install/plan/commands.ts';
@@ -98,8 +99,8 @@ what the case directory has recorded. If you name the hosts, it shows their last
     const lost = dataDir === undefined ? lostDirectory(plan, caseDir) : null;
     if (lost !== null) throw journalLost(plan, lost);
     const verified = readResult(caseDir, VERIFICATION_FILE, plan);
-    // A damaged record must not hide the journal. `recover report` names the damage.
-    const isRunDone = orElse(() => readRunOfPlan(caseDir, file), null)?.state === 'done';
+    const incident = orElse(() => readLatestReport(caseDir), null);
+    const isRunDone = incident?.state === 'done' && hasMadePlan(incident, file);
     const findings = checkRunJournal(caseDir);
     const look = async (recoveryPlan: RecoveryPlan) => {
       const place = dataDir ?? memberDirectory(recoveryPlan, plan, caseDir);

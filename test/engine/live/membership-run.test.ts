@@ -5,7 +5,7 @@ import { RefusedError, UnreachableError } from '../../../src/engine/errors.ts';
 import { OutcomeUnknownError } from '../../../src/engine/live/failures.ts';
 import { waitForMember, runMembership, type MembershipReport } from '../../../src/engine/operations/members/run.ts';
 import { type MembershipRequest, planMembership } from '../../../src/engine/operations/members/plan.ts';
-import { NO_JOURNAL, StepJournalFile } from '../../../src/engine/operations/members/step-journal.ts';
+import { MemberJournal, NO_JOURNAL } from '../../../src/engine/operations/members/step-journal.ts';
 import { FakeCluster, listOf, member } from '../../helpers/fake-live-cluster.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
 
@@ -158,7 +158,9 @@ describe('runs of membership changes', () => {
     const file = path.join(directory, 'case', 'replace.ndjson');
     const cluster = three();
     for (let round = 0; round < 2; round += 1) {
-      const journal = StepJournalFile.open(file, { command: 'member replace n3 n4' });
+      const journal = new MemberJournal({ found: {} }, 'id');
+      journal.keepIn(file);
+      journal.begin({ command: 'member replace n3 n4' });
       await runMembership(cluster, planMembership(REPLACE, cluster.list), {
         timeoutMs: 5000,
         journal,

@@ -6,7 +6,6 @@ import { summaryOf } from '../../../src/engine/report/words.ts';
 import { lossTimeWords } from '../../../src/engine/cluster/pick/loss-time.ts';
 import { operatorName } from '../../../src/engine/operations/steps/operator.ts';
 import { buildRunPage, writeRunReport } from '../../../src/engine/workflows/recover/report/page.ts';
-import { readRunRecord } from '../../../src/engine/workflows/recover/report/read-case.ts';
 import { HOSTILE } from '../../helpers/report-samples.ts';
 import { goodCase, writeCase } from '../../helpers/sample-case.ts';
 import { hostRow, runEvent, sampleRun } from '../../helpers/sample-run.ts';
@@ -69,8 +68,6 @@ describe('report: the page of recover run', () => {
     assert.match(says['Data loss (RPO)'] ?? '', /42 s old when the recovery began/);
     for (const change of [{ state: 'undone' as const }, { events: [] }])
       assert.equal((await page({ ...run, ...change })).keyFacts, undefined);
-    fs.writeFileSync(path.join(caseDir, 'run.json'), JSON.stringify(sampleRun(caseDir, run)));
-    assert.deepEqual(readRunRecord(caseDir)?.restored, restored);
   });
 
   it('says that a rehearsal was skipped, and why', async () => {
@@ -145,16 +142,10 @@ describe('report: the page of recover run', () => {
     for (const situation of ['healthy', 'start', 'replace', 'recover', 'restore', 'conflict'] as const) {
       const run = sampleRun(caseDir, { situation, summary: HOSTILE, planFile: 'gone.json' });
       fs.writeFileSync(path.join(caseDir, 'run.json'), JSON.stringify(run));
-      assert.deepEqual(readRunRecord(caseDir), run);
       const html = fs.readFileSync(await writeRunReport(run), 'utf8');
       assert.match(html, /The plan gone\.json cannot be read/);
       assert.doesNotMatch(html, /<script|report\.html|copy\/db/);
     }
-  });
-
-  it('refuses a damaged record', () => {
-    fs.writeFileSync(path.join(caseDir, 'run.json'), '{"state":"done"}');
-    assert.throws(() => readRunRecord(caseDir), /run\.json: this is not a valid record/);
   });
 });
 

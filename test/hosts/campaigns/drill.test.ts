@@ -57,6 +57,26 @@ describe('hosts: a drill on etcd that does not go as planned', function () {
       await assertNoDrillKeys(bed());
     });
 
+  it('is put right from another directory, by the addresses of its hosts, after kill -9 in its rebuild', async () => {
+    const before = await etcdMemberIds(bed());
+    const { preview, execute } = await previewDrill(bed(), 'quorum-loss-3');
+    const running = bed().spawnCli(execute);
+    await running.waitForOutput(/s {2}start etcd-/);
+    await running.kill('SIGKILL');
+    await Promise.all(bed().members.map((n) => bed().stopService(n)));
+
+    const addresses = bed().members.map((n) => bed().address(n));
+    const other = ['drill', 'run', 'drill.yaml', '--host', addresses.join(), '--history', 'other', '--json'];
+    assert.equal(envelopeOf<{ state: string }>(await bed().cli(other)).data.state, 'interrupted');
+    assert.match((await bed().cli([...other, '--execute'])).stderr, /original members back[^]*at full strength/);
+    await assertNoDrillKeys(bed());
+    assert.deepEqual(await etcdMemberIds(bed()), before);
+    // The first directory learns from the hosts that nothing is left to do.
+    assert.equal(envelopeOf<{ state: string }>(await bed().cli(preview)).data.state, 'preview');
+    await bed().cli([...preview, '--execute']);
+    await assertAtFullStrength(bed(), 'own');
+  });
+
   it('leaves a cluster alone that was recovered by hand after the kill', async () => {
     const { plan, preview, execute } = await previewDrill(bed(), 'quorum-loss-3');
     const running = bed().spawnCli(execute);

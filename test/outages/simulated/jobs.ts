@@ -167,18 +167,20 @@ export class Team {
     const { stage, chance, alice, bob, carol } = this;
     const { world } = stage;
     world.write(2);
-    const words = ['drill', 'run', chance.pick([OUTAGE_DRILL, OUTAGE_DRILL, 'failover']), ...alice.hosts];
+    const words = ['drill', 'run', chance.pick([OUTAGE_DRILL, OUTAGE_DRILL, 'failover'])];
     this.rivals.push(
-      () => carol.previewAndExecute(words),
+      () => carol.previewAndExecute([...words, ...carol.hosts]),
       () => carol.previewAndExecute(['recover', 'run', ...carol.hosts]),
     );
     const drill = async (operator: Operator): Promise<Ended> => {
-      const preview = await operator.type(words);
+      const preview = await operator.type([...words, ...operator.hosts]);
       return preview.next[0] === undefined ? preview : operator.follow(preview, preview.next[0]);
     };
+    const colleague = chance.split('colleague');
     for (let round = 0; round < 3; round++) {
-      const ended = await drill(alice);
+      const ended = await drill(round > 0 && colleague.chance(0.5) ? bob : alice);
       if (ended.exit === EXIT.ok) break;
+      bob.usesAliases = colleague.chance(0.5);
       if (chance.chance(0.5)) alice.mend(ended);
       if (chance.chance(0.3)) await this.repairAndWrite(new Repair(bob, this.tally, true));
     }

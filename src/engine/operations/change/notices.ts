@@ -91,10 +91,7 @@ function describeUnfinished(record: ChangeRecord, onward: Command | null): Findi
     ...(loss === null || loss.verdict === 'none' ? [] : [`It has stated a ${loss.verdict} loss of writes`]),
     ...(mayStillRun(hook) ? [`Its command for ${hook.name} may still be running`] : []),
   ];
-  const undo =
-    kind === 'drill'
-      ? '. Only the same drill, in its own directory, puts the original data back and removes its keys'
-      : '';
+  const undo = kind === 'drill' ? '. Only the same drill puts the original data back and removes its keys' : '';
   const fix = onward === null ? 'The same command continues it' : `To continue it: ${formatCommand(onward)}`;
   const message = printable(sentences.map((each) => each.replace(/\.$/, '')).join('. '));
   return finding('change-unfinished', 'warn', message, { fix: `${fix}${undo}` });

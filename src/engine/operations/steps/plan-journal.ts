@@ -61,9 +61,9 @@ export class PlanJournal<Event extends PlanEvent> {
     this.recorder.record(this.withPlanId(event));
   }
 
-  /** Adds the events of a run from another directory, with their own times. */
-  adopt(events: readonly Event[]): void {
-    for (const { at, ...event } of events) this.recorder.record(event as unknown as Unstamped<Event>, new Date(at));
+  /** See {@link StepRecorder.replace}. */
+  replace(events: readonly Event[]): void {
+    this.recorder.replace(events);
   }
 
   /** See {@link StepRecorder.recordFailure}. */

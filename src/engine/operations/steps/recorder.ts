@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { CorruptDataError } from '../../errors.ts';
 import { tryParseJson } from '../../model/is-record.ts';
-import { readSmallFile, syncPath } from '../../system/durable.ts';
+import { readSmallFile, replaceDurably, syncPath } from '../../system/durable.ts';
 import { type FileOps, REAL_FILES } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';
 
@@ -36,6 +36,8 @@ export class StepRecorder<Line> {
     private readonly rules: JournalRules<Line>,
     private readonly ops: FileOps,
     readonly lines: Line[],
+    /** The text of the lines that were skipped. */
+    private readonly others: readonly string[],
     /** The offset of an unfinished last line, if there may be one. */
     private tornAt: number | null,
   ) {}
@@ -48,14 +50,17 @@ export class StepRecorder<Line> {
     const { parse, otherLines } = rules;
     const bytes = readContent(ops, file);
     const lines: Line[] = [];
+    const others: string[] = [];
     let from = 0;
     for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, from)) {
-      const line = parse(tryParseJson(bytes.toString('utf8', from, end)), from);
+      const text = bytes.toString('utf8', from, end);
+      const line = parse(tryParseJson(text), from);
       if (line !== null) lines.push(line);
-      else if (otherLines !== 'skip') throw new CorruptDataError(file, from, otherLines.problem, otherLines.hint);
+      else if (otherLines === 'skip') others.push(text);
+      else throw new CorruptDataError(file, from, otherLines.problem, otherLines.hint);
       from = end + 1;
     }
-    return new StepRecorder(file, rules, ops, lines, from < bytes.length ? from : null);
+    return new StepRecorder(file, rules, ops, lines, others, from < bytes.length ? from : null);
   }
 
   /** Appends an entry with its time, and returns the line. */
@@ -82,6 +87,19 @@ export class StepRecorder<Line> {
       throw this.rules.unwritable?.(cause) ?? cause;
     }
     this.lines.push(line);
+  }
+
+  /** Puts other lines in place of `lines`, unless they are that list itself. Those that were skipped stay in the file. */
+  replace(lines: readonly Line[]): void {
+    if (lines === this.lines) return;
+    const text = [...this.others, ...lines.map((line) => JSON.stringify(line))].map((line) => `${line}\n`).join('');
+    try {
+      replaceDurably(this.ops, this.file, text, 0o600);
+    } catch (cause) {
+      throw this.rules.unwritable?.(cause) ?? cause;
+    }
+    this.lines.splice(0, Infinity, ...lines);
+    this.tornAt = null;
   }
 
   /** Makes further writes fail, so that a task that outlives its run cannot take another step. */

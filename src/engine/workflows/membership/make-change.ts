@@ -4,13 +4,13 @@ import path from 'node:path';
 import { EXIT, InspectorError } from '../../errors.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { ChangeRecord } from '../../model/change-record.ts';
-import { commandWords, type ToolCommand } from '../../model/command.ts';
+import { commandWords } from '../../model/command.ts';
 import type { Intent } from '../../operations/change/change.ts';
 import { whileLocked } from '../../operations/change/connected-cluster.ts';
 import { caseDirectory } from '../../operations/install/case/case-directory.ts';
 import type { MembershipPlan } from '../../operations/members/plan.ts';
 import { type MembershipReport, type StepReport, waitForMember } from '../../operations/members/run.ts';
-import { NO_JOURNAL, StepJournalFile } from '../../operations/members/step-journal.ts';
+import { MemberJournal } from '../../operations/members/step-journal.ts';
 import { productNamed } from '../../products/index.ts';
 import { REAL_CLOCK } from '../../system/wait.ts';
 import { warnOfFailedVoters } from './failed-voters.ts';
@@ -52,21 +52,24 @@ export function makeChange(
   return whileLocked(opened, list, request, async ({ change, records }) => {
     const last = records.found.member;
     const intent = describeIntent(planned, last);
-    const record = change.record(records, intent);
+    const journal = new MemberJournal(records, intent.id);
+    const record = change.record(records, { ...intent, journal: () => journal.shared });
     // A refusal does not finish the change that this command was to continue.
     let isOpen = last?.id === intent.id && last.isOpen;
-    let file: StepJournalFile | null = null;
     try {
-      file = use.keepsJournal ? openJournal(plan, use.command, caseDir) : null;
+      const [words, { clusterId, steps }] = [commandWords(use.command), plan];
+      const file = use.keepsJournal ? journalFile(words, caseDirectory(caseDir, clusterId, clusterId)) : undefined;
+      if (file !== undefined) journal.keepIn(file);
+      journal.begin({ command: words.join(' '), clusterId, steps: steps.map(({ id }) => id) });
       onBegin();
-      const means = { journal: file ?? NO_JOURNAL, gate: change.gate };
+      const means = { journal, gate: change.gate };
       const made = await (onHosts === null
         ? changeWithoutJoiner(planned, means)
         : changeOnHosts(planned, onHosts, { ...options, ...means, timeoutMs: options.timeoutMs ?? HOST_TIMEOUT_MS }));
       isOpen = made.failure !== null;
-      return { ...made, journal: file?.file };
+      return { ...made, journal: file };
     } finally {
-      file?.close();
+      journal.close();
       await record.end(isOpen);
     }
   });
@@ -117,14 +120,9 @@ function describeIntent({ plan, use, list }: PlannedChange, last: ChangeRecord |
   };
 }
 
-function openJournal({ clusterId, steps }: MembershipPlan, change: ToolCommand, caseDir: string | undefined) {
-  const words = commandWords(change);
-  const name = words
-    .slice(0, 4)
-    .join('-')
-    .replaceAll(/[^A-Za-z0-9._-]/g, '-');
-  const file = path.join(caseDirectory(caseDir, clusterId, clusterId), `${name}.journal.ndjson`);
-  return StepJournalFile.open(file, { command: words.join(' '), clusterId, steps: steps.map((step) => step.id) });
+function journalFile(words: readonly string[], caseDir: string): string {
+  const name = words.slice(0, 4).join('-');
+  return path.join(caseDir, `${name.replaceAll(/[^A-Za-z0-9._-]/g, '-')}.journal.ndjson`);
 }
 
 /** Waiting for a member as a step of its own. */

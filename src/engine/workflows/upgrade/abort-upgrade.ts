@@ -24,7 +24,7 @@ import {
 } from './roll-back.ts';
 import { UpgradeJournal } from './upgrade-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
-import { describeUpgrade, findMissingEvents } from './upgrade-record.ts';
+import { describeUpgrade, followUpgrade } from './upgrade-record.ts';
 import { type UpgradeReport, upgradeReport } from './upgrade-report.ts';
 
 /** Only the snapshot of this plan leads back. `report` is that of the upgrade. */
@@ -94,12 +94,12 @@ export async function abortUpgrade(
   const isOwn = ({ id }: { readonly id: string }): boolean => id === planId;
   try {
     refuseMidway(plan, journal);
-    const known = [...journal.events, ...findMissingEvents(before, planId, journal.events, isNamed)];
+    const known = followUpgrade(before, planId, journal.events, isNamed);
     if (known.at(-1)?.event === 'aborted') return false;
     // It restarts no member, so the key that another plan has left does not hold it back.
     const request = { command: 'upgrade abort', kind: null, lock: 'optional', run, isOwn } as const;
     await whileLocked(opened, list, request, async ({ change, records }) => {
-      journal.adopt(findMissingEvents(records, planId, journal.events));
+      journal.replace(followUpgrade(records, planId, journal.events));
       journal.add({ event: 'aborted' });
       await removeLeftKeys(opened.cluster, planId, run);
       const last = records.found.upgrade;

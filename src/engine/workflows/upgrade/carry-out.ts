@@ -22,7 +22,7 @@ import { listUnrestored } from './roll-back.ts';
 import { runUpgrade } from './run-upgrade.ts';
 import { isUnfinished, type NewEvent, restartRecord, type UpgradeEvent, UpgradeJournal } from './upgrade-journal.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
-import { describeUpgrade, findMissingEvents } from './upgrade-record.ts';
+import { describeUpgrade, followUpgrade } from './upgrade-record.ts';
 import { isOver, type UpgradeReport, upgradeReport } from './upgrade-report.ts';
 import type { UpgradeRun } from './upgrade-run.ts';
 import { readMembersAtEnd } from './waits.ts';
@@ -37,7 +37,7 @@ const IDLE_EVENTS: readonly UpgradeEvent['event'][] = ['run', 'done', 'fault'];
 /** An upgrade or a rollback as a command has found it, before it is previewed or continued. */
 export interface UpgradeRequest extends FoundUpgrade, Standing {
   readonly events: readonly UpgradeEvent[];
-  /** See `findMissingEvents`. */
+  /** See `followUpgrade`. */
   readonly mayBeginAgain: boolean;
   /** Returns the faults that it takes over from the upgrade before it. */
   readonly inherit: (records: Records, own: readonly UpgradeEvent[]) => readonly NewEvent[];
@@ -232,7 +232,7 @@ async function underLock(
   } as const;
   const change = (): Promise<void> =>
     whileLocked(opened, list, request, async ({ change, records }) => {
-      journal.adopt(findMissingEvents(records, planId, events, mayBeginAgain));
+      journal.replace(followUpgrade(records, planId, events, mayBeginAgain));
       for (const fault of inherit(records, events)) journal.add(fault);
       const record = change.record(records, intent);
       try {

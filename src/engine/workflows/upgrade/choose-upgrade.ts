@@ -142,8 +142,8 @@ async function readSnapshot(
 /** The hosts show first whether a restart is under way, during which the members may not answer. */
 async function readStanding(opened: ConnectedCluster, options: ChoiceOptions): Promise<Standing> {
   const onHosts = opened.hosts && (await recordsOf(opened, null));
-  const last = onHosts?.found.upgrade;
-  const list = await readMembers(opened, last?.isOpen === true ? recordedEvents(last) : [], options);
+  const events = onHosts?.found.upgrade?.isOpen === true ? recordedEvents(onHosts) : [];
+  const list = await readMembers(opened, events, options);
   return { opened, list, records: onHosts ?? (await recordsOf(opened, list)) };
 }
 

@@ -10,7 +10,7 @@ import { orElse } from '../../system/or-else.ts';
 import { pathExists } from '../../system/permission.ts';
 import { type UpgradeEvent, UpgradeJournal } from './upgrade-journal.ts';
 import { UPGRADE_PLAN, type UpgradePlan } from './upgrade-plan.ts';
-import { type CommandFlag, findMissingEvents, listCommandFlags, recordedPlan } from './upgrade-record.ts';
+import { type CommandFlag, followUpgrade, listCommandFlags, recordedPlan } from './upgrade-record.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import { type MemberList, memberOf } from '../../live/member-list.ts';
 import { isOldRelease, oldReleaseError } from '../../model/old-release.ts';
@@ -64,10 +64,13 @@ export function listLackedCommands({ plan, begunWith }: FoundUpgrade): CommandFl
   return begunWith.filter((flag) => !listCommandFlags(plan).includes(flag));
 }
 
-/** @param mayBeginAgain See `findMissingEvents`. */
-export function readEvents({ file, plan }: FoundUpgrade, records: Records, mayBeginAgain = false): UpgradeEvent[] {
-  const own = UpgradeJournal.read(file, plan.planId);
-  return [...own, ...findMissingEvents(records, plan.planId, own, mayBeginAgain)];
+/** @param mayBeginAgain See `followUpgrade`. */
+export function readEvents(
+  { file, plan }: FoundUpgrade,
+  records: Records,
+  mayBeginAgain = false,
+): readonly UpgradeEvent[] {
+  return followUpgrade(records, plan.planId, UpgradeJournal.read(file, plan.planId), mayBeginAgain);
 }
 
 /** @throws {UsageError} When the file is not a valid plan; names the wrong field. */

@@ -1,10 +1,10 @@
 // The plan and the journal of an upgrade are also in its record, so that it can be continued from another directory.
-import { z } from 'zod';
 import { isAboutCluster } from '../../cluster/changes.ts';
 import { type MemberList, memberOf } from '../../live/member-list.ts';
 import type { ChangeRecord } from '../../model/change-record.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import type { Intent } from '../../operations/change/change.ts';
+import { followJournal, readJournal } from '../../operations/change/journal.ts';
 import type { Records } from '../../operations/change/records.ts';
 import { inheritFaults, type NewEvent, snapshotOf, UPGRADE_EVENT, type UpgradeEvent } from './upgrade-journal.ts';
 import { UPGRADE_PLAN, type UpgradePlan, type UpgradeSnapshot } from './upgrade-plan.ts';
@@ -40,30 +40,32 @@ export function describeUpgrade(plan: UpgradePlan, events: readonly UpgradeEvent
   };
 }
 
-export function recordedEvents({ lines }: ChangeRecord): UpgradeEvent[] {
-  return z.array(UPGRADE_EVENT).safeParse(lines).data ?? [];
+/** The journal of the last upgrade of a cluster. */
+export function recordedEvents(records: Records): UpgradeEvent[] {
+  const record = records.found.upgrade;
+  return (record && readJournal(record, records, UPGRADE_EVENT)) ?? [];
 }
 
 /**
- * The events that a run from another directory has recorded, and that this journal lacks.
+ * The journal of a plan, with what runs from other directories have added.
  * @param mayBeginAgain Set for the run of a plan file, a new copy of which begins again once the upgrade is over.
  */
-export function findMissingEvents(
-  { found }: Records,
+export function followUpgrade(
+  records: Records,
   planId: string,
-  own: readonly UpgradeEvent[],
+  cached: readonly UpgradeEvent[],
   mayBeginAgain = false,
-): UpgradeEvent[] {
-  const record = found.upgrade;
-  if (record?.id !== planId || (mayBeginAgain && !record.isOpen && own.length === 0)) return [];
-  return recordedEvents(record).filter((line) => !own.some(({ at, event }) => at === line.at && event === line.event));
+): readonly UpgradeEvent[] {
+  const record = records.found.upgrade;
+  if (record?.id !== planId || (mayBeginAgain && !record.isOpen && cached.length === 0)) return cached;
+  return followJournal(cached, recordedEvents(records));
 }
 
 /** The faults that the last upgrade of a cluster has left, if this one has not begun. A new plan must not get past them. */
-export function findEarlierFaults({ found }: Records, list: MemberList, own: readonly UpgradeEvent[]): NewEvent[] {
-  const record = found.upgrade;
+export function findEarlierFaults(records: Records, list: MemberList, own: readonly UpgradeEvent[]): NewEvent[] {
+  const record = records.found.upgrade;
   const isBegun = own.some(({ event }) => event === 'restart' || event === 'fault');
-  return record === undefined || isBegun || !isAboutCluster(record, list) ? [] : inheritFaults(recordedEvents(record));
+  return record === undefined || isBegun || !isAboutCluster(record, list) ? [] : inheritFaults(recordedEvents(records));
 }
 
 /**
@@ -71,18 +73,18 @@ export function findEarlierFaults({ found }: Records, list: MemberList, own: rea
  * follows a bad one. A snapshot of that cluster would not lead back, and a rollback has to know who has led.
  */
 export function findEarlierHistory(
-  { found }: Records,
+  records: Records,
   list: MemberList,
   plan: UpgradePlan,
   own: readonly UpgradeEvent[],
 ): NewEvent[] {
-  const record = found.upgrade;
+  const record = records.found.upgrade;
   const earlier =
     record && isAboutCluster(record, list) && record.id !== plan.planId ? recordedPlan(record)?.plan : undefined;
   if (record === undefined || earlier === undefined || plan.from === plan.to || own.length > 0) return [];
   const isMixed = list.members.some(({ healthy, version }) => !healthy || version !== plan.from);
   if (!isMixed || (earlier.rollBack === undefined ? earlier.from : earlier.to) !== plan.from) return [];
-  const events = recordedEvents(record);
+  const events = recordedEvents(records);
   const [snapshot, term] = [snapshotOf(earlier, events), events.find((each) => each.term !== undefined)?.term];
   const membersWith = (kind: UpgradeEvent['event']) => [
     ...new Set(events.flatMap(({ event, member }) => (event === kind ? (member ?? []) : []))),

@@ -9,11 +9,8 @@ import { recordedEvents, recordedPlan } from './upgrade-record.ts';
  * The previews that finish what the last upgrade has left, or null if it has left nothing. They ask for the commands with
  * which it was begun, so that none gets past its check. Once a member has failed, the way back comes first.
  */
-export function listWaysOn(
-  { found: { upgrade } }: Records,
-  list: MemberList,
-  connection: ConnectionFlags,
-): Command[] | null {
+export function listWaysOn(records: Records, list: MemberList, connection: ConnectionFlags): Command[] | null {
+  const { upgrade } = records.found;
   const recorded = upgrade !== undefined && isAboutCluster(upgrade, list) ? recordedPlan(upgrade) : null;
   if (upgrade === undefined || recorded === null) return null;
   const { plan, commands } = recorded;
@@ -28,6 +25,6 @@ export function listWaysOn(
     check: given('check'),
     ...flags,
   });
-  const hasFailed = listFaulty(plan, recordedEvents(upgrade)).some((id) => memberOf(list, id) !== undefined);
+  const hasFailed = listFaulty(plan, recordedEvents(records)).some((id) => memberOf(list, id) !== undefined);
   return hasFailed ? [back, onward] : [onward];
 }

@@ -9,7 +9,7 @@ import { findOtherChanges } from '../../../../src/engine/operations/change/notic
 import { readRecords } from '../../../../src/engine/operations/change/records.ts';
 import { placesBeside } from '../../../../src/engine/sites/record-places.ts';
 import type { HostServer } from '../../../../src/engine/sites/servers/find-server.ts';
-import { findMissingEvents, recordedPlan } from '../../../../src/engine/workflows/upgrade/upgrade-record.ts';
+import { recordedEvents, recordedPlan } from '../../../../src/engine/workflows/upgrade/upgrade-record.ts';
 import { down, listOf, member } from '../../../helpers/fake-live-cluster.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 import { localHost } from '../../../helpers/local-host.ts';
@@ -196,7 +196,7 @@ describe('a record of format 1', () => {
     const record = records.found.upgrade as ChangeRecord;
     assert.deepEqual([record.isOpen, record.steps], [true, ['stop nomad-2.global']]);
     assert.equal(recordedPlan(record)?.plan.members.length, 3);
-    const events = findMissingEvents(records, record.id, []).map(({ event }) => event);
+    const events = recordedEvents(records).map(({ event }) => event);
     assert.deepEqual(events, ['run', 'restart', 'failed']);
   });
 });
@@ -209,7 +209,7 @@ describe('a record of format 2', () => {
     ]);
     const record = records.found.upgrade as ChangeRecord;
     assert.deepEqual([record.command, recordedPlan(record)?.plan.members.length], ['upgrade abort', 5]);
-    assert.equal(findMissingEvents(records, record.id, []).at(-1)?.event, 'done');
+    assert.equal(recordedEvents(records).at(-1)?.event, 'done');
     assert.equal(new Set(record.hosts.flatMap(({ machine }) => machine?.links)).size, 4);
   });
 });

@@ -149,6 +149,7 @@ describe('doctor with a list of hosts', () => {
     const { text, next } = await doctor('etcd', members, THREE, undefined, {
       ...intent,
       ...update?.(),
+      hosts: [],
       lines: listLines?.(),
       isOpen: false,
     });

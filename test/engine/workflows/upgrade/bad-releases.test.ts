@@ -82,7 +82,10 @@ describe('the rollback of an upgrade', () => {
     const snapshot = { file: 'n1:/snapshot', bytes: 1, sha256: '', takenAt: null };
     const journal = stamped({ event: 'snapshot', snapshot }, ...upgraded('n2'), { event: 'hand-over', member: 'n2' });
     const { update, journal: listLines, ...intent } = describeUpgrade(upgrade(), journal);
-    const records = { found: { upgrade: { ...intent, ...update?.(), lines: listLines?.() } } } as unknown as Records;
+    const records = {
+      found: { upgrade: { ...intent, ...update?.(), hosts: [], lines: listLines?.() } },
+      places: [],
+    } as unknown as Records;
     const next = { ...upgrade(), planId: 'second', to: '1.21.5' };
     const inherited = stamped(...findEarlierHistory(records, list, next, []));
     assert.deepEqual([snapshotOf(next, inherited), needsSnapshot(next, inherited)], [snapshot, false]);
@@ -119,7 +122,9 @@ describe('a rollback without some members', () => {
   function prepare(kind: ClusterKind, now: MemberList, { before = five(), lost = '', removed = '' } = {}) {
     const back = planRollBack(upgrade(kind, before), now, failed, true);
     const events = stamped(...findFaults(back, now, failed, []));
-    const present = withPresentMembers(back, now, events, { found: { member: { members: ['n1'], leaving: [[removed]] } } });
+    const present = withPresentMembers(back, now, events, {
+      found: { member: { members: ['n1'], leaving: [[removed]] } },
+    });
     const plan = withoutDownMembers(present, now, events, (id) => id === lost);
     const absent = plan.absent?.map(({ id, reason }) => `${id} ${reason}`);
     return { plan, events, absent, left: listRemaining(plan, now, events).map(({ id }) => id) };
@@ -164,7 +169,8 @@ describe('a rollback without some members', () => {
         ...intent
       } = describeUpgrade({ ...upgrade('etcd', five()), checkCommands: ['./smoke-test'] }, events);
       const records = {
-        found: { upgrade: { ...intent, ...update?.(), lines: listLines?.(), isOpen } },
+        found: { upgrade: { ...intent, ...update?.(), hosts: [], lines: listLines?.(), isOpen } },
+        places: [],
       } as unknown as Records;
       return listWaysOn(records, list, { host: 'a' })?.map((each) =>
         formatCommand(each).replace('raft-inspector ', ''),

@@ -125,10 +125,9 @@ export function prepareRecovery(
   { hosts, names, hints, access }: Targets,
   backup: Download,
   {
-    runId,
     isCutOff,
     ...own
-  }: Pick<RunOptions, 'within' | 'isPreview' | 'onEvent' | 'onWait'> & Omit<NonNullable<RunOptions['drill']>, 'backup'>,
+  }: Pick<RunOptions, 'within' | 'isPreview' | 'onEvent' | 'onWait' | 'runId'> & { readonly isCutOff: boolean },
 ): Promise<PreparedRun> {
   return prepareRun({
     ...request,
@@ -144,7 +143,7 @@ export function prepareRecovery(
     targetMembers: hosts.length,
     rehearsal: request.isRehearsed ? request.server : undefined,
     dataOnHosts: true,
-    drill: { runId, backup, isCutOff },
+    drill: { backup, isCutOff },
   });
 }
 

@@ -1,13 +1,13 @@
 import fs from 'node:fs';
 import { observeCluster } from '../../../cluster/observe.ts';
-import { CheckFailedError, PartialError, UsageError } from '../../../errors.ts';
+import { CheckFailedError, PartialError } from '../../../errors.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { journalsOf, measureData, setDataAside, undoDataChange } from '../../../sites/data.ts';
 import type { Host } from '../../../sites/host.ts';
 import { placesBeside } from '../../../sites/record-places.ts';
 import { Change, type OpenRecord } from '../../../operations/change/change.ts';
 import type { Gate, Pass } from '../../../operations/change/gate.ts';
-import { readRecords, refuseLaterFormat } from '../../../operations/change/records.ts';
+import { NO_RECORDS, readRecords, refuseLaterFormat } from '../../../operations/change/records.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import type { EndpointState } from '../../../live/endpoint-state.ts';
@@ -20,13 +20,15 @@ import type { HostServer, ServerHints } from '../../../sites/servers/find-server
 import { hostProbes } from '../../../operations/observe/probes.ts';
 import { findServers } from '../../../sites/servers/usable-servers.ts';
 import { startServers } from '../../../operations/restart/start-server.ts';
+import { RunJournal } from '../../recover/run/journal.ts';
 import { prepareRun, type RunOptions } from '../../recover/run/run.ts';
 import { undoRun } from '../../recover/run/undo.ts';
 import { observeStopped, type StoppedServer } from '../../../operations/restart/stopped-servers.ts';
 import type { Service } from '../../../sites/services/service.ts';
 import type { MemberStatus } from '../stage/stage.ts';
-import type { DrillJournal } from './drill-journal.ts';
+import { type DrillChanges, type DrillJournal, readHostDrills, unfinishedIn } from './drill-journal.ts';
 import { describeDrill, type MemberControl, releaseOwnCluster } from './own-cluster.ts';
+import { followDrill, followRecovery, recoveryIdOf, refuseOtherHosts } from './recorded-drill.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { withConnection } from '../../../live/with-connection.ts';
@@ -38,6 +40,7 @@ const START_MS = 180_000;
 export type DrillHostOptions = Pick<
   RunOptions,
   | 'hosts'
+  | 'names'
   | 'hints'
   | 'access'
   | 'tool'
@@ -93,7 +96,10 @@ export class DrillHosts implements MemberControl {
     // Its recovery would be refused only after the majority has been taken away.
     refuseLaterFormat(records, 'recovery');
     this.change.heed(records);
-    this.record = this.change.record(records, describeDrill(runId, scenario, list));
+    const record = this.change.record(records, describeDrill(runId, scenario, list, this.journal));
+    this.record = record;
+    // The clients do not wait for it. If this command has been overtaken, its next step finds that out.
+    this.journal.onKeys = () => void record.write().catch(() => {});
   }
 
   async release(): Promise<void> {
@@ -165,7 +171,7 @@ export class DrillHosts implements MemberControl {
   /** Recovers as `recover run` does. @throws {InspectorError} Unless the cluster ends at full strength. */
   async recover(runId: string, onEvent: RunOptions['onEvent']): Promise<RunReport> {
     this.journal.add({ event: 'recovering' });
-    const report = await this.run(this.journal.caseDir(runId), ['recover'], onEvent);
+    const report = await this.run(this.journal.caseDir(runId), ['recover'], { onEvent, runId: recoveryIdOf(runId) });
     this.journal.add({ event: 'settled' });
     return report;
   }
@@ -208,32 +214,55 @@ export class DrillHosts implements MemberControl {
    * @throws {UsageError} If that drill ran on other hosts.
    */
   async finishEarlier(tell: (line: string) => void): Promise<void> {
-    const hosts = this.journal.unfinished();
+    const { journal, options } = this;
+    const records = await readRecords(await placesBeside(this.servers));
+    journal.replace(followDrill(records, journal.events, options.hosts));
+    const hosts = journal.unfinished();
     if (hosts === null) return;
-    refuseOtherHosts(hosts, this.options);
-    const changes = this.journal.changes();
-    if (changes !== null && (await this.isHealthy())) this.journal.add({ event: 'settled' });
+    refuseOtherHosts(hosts, options.hosts);
+    const recorded = records.found.drill;
+    if (recorded !== undefined && recorded.id === journal.shared[0]?.runId) {
+      const { id, intent, members, voters } = recorded;
+      this.record = this.change.record(records, { id, intent, members, voters, journal: () => journal.shared });
+    }
+    const changes = journal.changes();
+    if (changes !== null && (await this.isHealthy())) journal.add({ event: 'settled' });
     else if (changes?.setAside.length === 0) {
       tell(`An earlier drill was interrupted. Starting ${showList(changes.stopped)} ...`);
       await this.putBack();
     } else if (changes !== null) {
-      const caseDir = this.journal.caseDir(changes.runId);
-      if (!changes.isPuttingBack && (await this.countServing()) > 0) {
-        tell('An earlier drill was interrupted, and its cluster serves again. Adding the missing members ...');
-        await this.run(caseDir, ['healthy', 'start', 'replace']);
-      } else {
-        tell('An earlier drill was interrupted. Putting the original members back ...');
-        if (!changes.isRecovering && !changes.isPuttingBack) await this.refuseNewData(changes.setAside, caseDir);
-        await this.restoreData();
-        // The survey proves that the hosts still hold one history, before their servers meet.
-        await this.run(`${caseDir}.start`, ['healthy', 'start']);
-        fs.rmSync(`${caseDir}.start`, { recursive: true, force: true });
-      }
-      await this.settle();
+      const isRecovered = followRecovery(records, changes.runId, options, journal.caseDir(changes.runId));
+      await this.finishOutage(changes, isRecovered, tell);
     }
     const problem = await releaseOwnCluster(this);
     if (problem !== null) throw new PartialError(`the keys of an earlier drill cannot be removed: ${problem}`, '');
-    tell('The cluster is at full strength, and the keys of the earlier drill are removed.');
+    await this.record?.end(false, true);
+    this.record = null;
+    const isHealthy = changes !== null || (await this.isHealthy());
+    tell(`${isHealthy ? 'The cluster is at full strength, and the' : 'The'} keys of the earlier drill are removed.`);
+  }
+
+  /** Ends the outage of an earlier drill that has set data aside. */
+  private async finishOutage(changes: DrillChanges, isRecovered: boolean, tell: (line: string) => void): Promise<void> {
+    const caseDir = this.journal.caseDir(changes.runId);
+    if (!changes.isPuttingBack && (await this.countServing()) > 0) {
+      tell('An earlier drill was interrupted, and its cluster serves again. Adding the missing members ...');
+      await this.run(caseDir, ['healthy', 'start', 'replace']);
+      return this.settle();
+    }
+    tell(
+      `An earlier drill was interrupted. ${isRecovered ? 'Starting its cluster' : 'Putting the original members back'} ...`,
+    );
+    if (!isRecovered) {
+      // An undo looks for later changes itself.
+      const isUndone = changes.isRecovering && new RunJournal(caseDir).lines.length > 0;
+      if (!isUndone && !changes.isPuttingBack) await this.refuseNewData(changes.setAside, caseDir);
+      await this.restoreData();
+    }
+    // The survey proves that the hosts still hold one history, before their servers meet.
+    await this.run(`${caseDir}.start`, ['healthy', 'start']);
+    fs.rmSync(`${caseDir}.start`, { recursive: true, force: true });
+    await this.settle();
   }
 
   /** If the recovery cannot be undone, nothing else is: an old member must never meet the rebuilt cluster. */
@@ -276,9 +305,9 @@ export class DrillHosts implements MemberControl {
   private async run(
     caseDir: string,
     expected: readonly Situation[],
-    onEvent?: RunOptions['onEvent'],
+    more: Pick<RunOptions, 'onEvent' | 'runId'> = {},
   ): Promise<RunReport> {
-    const prepared = await prepareRun({ ...this.options, dataOnHosts: true, caseDir, onEvent, within: this.change });
+    const prepared = await prepareRun({ ...this.options, ...more, dataOnHosts: true, caseDir, within: this.change });
     try {
       if (prepared.conflict !== null) throw prepared.conflict;
       const { situation, summary } = prepared.preview;
@@ -327,11 +356,18 @@ export async function confirmMembers(servers: readonly HostServer[], access: Clu
   });
 }
 
-/** @throws {UsageError} If an unfinished drill ran on other hosts than these. */
-export function refuseOtherHosts(earlier: readonly string[], { hosts }: Pick<DrillHostOptions, 'hosts'>): void {
-  if (earlier.length === hosts.length && hosts.every(({ name }) => earlier.includes(name))) return;
-  throw new UsageError(
-    `an earlier drill on ${showList(earlier)} was interrupted`,
-    'Run the drill on those hosts again to put them right, or use another --history',
-  );
+/**
+ * Finds the hosts of a drill that is running or was interrupted, in the history or in the record. It only reads.
+ * @param servers Those that were found, of which there may be none.
+ * @throws {UsageError} If they are other hosts.
+ */
+export async function findUnfinishedDrill(
+  history: string,
+  servers: readonly HostServer[],
+  named: readonly Host[],
+): Promise<readonly string[] | null> {
+  const records = servers.length === 0 ? NO_RECORDS : await readRecords(await placesBeside(servers));
+  const earlier = unfinishedIn(followDrill(records, readHostDrills(history), named));
+  if (earlier !== null) refuseOtherHosts(earlier, named);
+  return earlier;
 }

@@ -32,7 +32,7 @@ type Intent = 'begin' | 'keys' | 'stop' | 'aside' | 'recovering' | 'putting-back
 type Result = 'started' | 'settled' | 'removed';
 
 /** A `stop` names either `hosts`, or the `member` that a hook stops. */
-interface DrillEvent extends PlanEvent, Partial<StoppedMember> {
+export interface DrillEvent extends PlanEvent, Partial<StoppedMember> {
   readonly event: Intent | Result;
   readonly runId?: string;
   readonly hosts?: readonly string[];
@@ -61,6 +61,9 @@ const FILE_NAMES: Readonly<Record<Reach, string>> = { hooks: 'staging', hosts: '
  * drill can hold a journal at a time.
  */
 export class DrillJournal extends PlanJournal<DrillEvent> {
+  /** Is called when more keys are about to be written. The gate brings the record up to date only for its own steps. */
+  onKeys = (): void => {};
+
   /** @throws {RefusedError} `drill-running`. @throws {UsageError} When the directory cannot be written. */
   constructor(
     private readonly history: string,
@@ -71,6 +74,12 @@ export class DrillJournal extends PlanJournal<DrillEvent> {
       reason: 'another drill is already running on a cluster',
       hint: 'Wait for it, or end it with Ctrl-C, which brings its cluster back',
     });
+  }
+
+  /** The lines of the last drill, for its record. A command may hold secrets, and nobody must run one that a host has supplied. */
+  get shared(): DrillEvent[] {
+    const begin = this.events.findLastIndex(({ event }) => event === 'begin');
+    return this.events.slice(Math.max(0, begin)).map(({ start: _start, cwd: _cwd, ...line }) => line);
   }
 
   /** Null if no member was left down. */
@@ -90,7 +99,6 @@ export class DrillJournal extends PlanJournal<DrillEvent> {
     return this.stoppedByHooks().map(({ member, start }) => ({ name: member.name, line: hookLine(member, start) }));
   }
 
-  /** The hosts of a drill that has left something to be done, or null. */
   unfinished(): readonly string[] | null {
     return unfinishedIn(this.events);
   }
@@ -111,6 +119,7 @@ export class DrillJournal extends PlanJournal<DrillEvent> {
 
   noteKeys(keys: DrillKeys): void {
     this.add({ event: 'keys', keys });
+    if (keys.upTo > 0) this.onKeys();
   }
 
   noteRemoved(): void {
@@ -125,9 +134,9 @@ export class DrillJournal extends PlanJournal<DrillEvent> {
   }
 }
 
-/** Like `unfinished` for a drill on hosts, without writing anything. */
-export function findUnfinishedDrill(history: string): readonly string[] | null {
-  return unfinishedIn(readPlanEvents<DrillEvent>(path.join(history, FILE_NAMES.hosts), FILE_NAMES.hosts));
+/** The cached journal of the drills on hosts. It writes nothing. */
+export function readHostDrills(history: string): DrillEvent[] {
+  return readPlanEvents<DrillEvent>(path.join(history, FILE_NAMES.hosts), FILE_NAMES.hosts);
 }
 
 /**
@@ -148,7 +157,8 @@ export function warnOfUnfinishedDrills(history: string): Finding[] {
   });
 }
 
-function unfinishedIn(events: readonly DrillEvent[]): readonly string[] | null {
+/** The hosts of a drill that has left something to be done, or null. */
+export function unfinishedIn(events: readonly DrillEvent[]): readonly string[] | null {
   if (changesIn(events) === null && keysIn(events) === null) return null;
   return events.findLast(({ event }) => event === 'begin')?.hosts ?? [];
 }

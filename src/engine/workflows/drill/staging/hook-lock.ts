@@ -24,7 +24,7 @@ export function underDrillLock<T>(
   const { cluster, endpoints } = opened;
   const request = { command: 'drill run', kind: 'drill', lock: 'optional', needsLock, run: runId } as const;
   return whileLocked(opened, list, request, async ({ change, records }) => {
-    const record = change.record(records, describeDrill(runId, scenario, list));
+    const record = change.record(records, describeDrill(runId, scenario, list, journal));
     const control = new DrillHooks({ cluster, list, endpoints, ...means }, journal, change.gate);
     return work(control).finally(() => record.end(journal.unfinished() !== null));
   });

@@ -63,8 +63,15 @@ export interface OwnCluster {
 }
 
 /** What the record of a drill says about it. */
-export function describeDrill(runId: string, scenario: string, { members }: MemberList): Intent {
-  return { id: runId, intent: `the drill ${scenario}`, members: members.map(({ id }) => id), voters: members.length };
+export function describeDrill(runId: string, scenario: string, { members }: MemberList, journal: DrillJournal): Intent {
+  const ids = members.map(({ id }) => id);
+  return {
+    id: runId,
+    intent: `the drill ${scenario}`,
+    members: ids,
+    voters: ids.length,
+    journal: () => journal.shared,
+  };
 }
 
 /**

@@ -25,10 +25,8 @@ import {
   REHEARSAL_FILE,
   VERIFICATION_FILE,
 } from '../../../operations/install/case/case-results.ts';
-import { UnreadableError } from '../../../errors.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import { isFile } from '../../../system/file-source.ts';
-import { readTextFile } from '../../../system/text-file.ts';
 import { counted } from '../../../model/measure-words.ts';
 import { RUN_JOURNAL } from '../run/journal.ts';
 import { mayAccess, pathExists, permissionError } from '../../../system/permission.ts';
@@ -105,68 +103,6 @@ const membersSchema = z.object({
   members: tolerantList(z.object({ name: z.string(), address: maybeText, since: maybeTime })),
 });
 
-/** Steps and actions are only shown, so a name that a later version has added is accepted. */
-const word = <Word extends string>() => z.custom<Word>((value) => typeof value === 'string');
-
-/** The verdict rests on this file, so its fields get no default values. */
-const runSchema = z.object({
-  state: z.enum(['preview', 'done', 'partial', 'undone']),
-  situation: z.enum(['healthy', 'start', 'replace', 'recover', 'restore', 'conflict']),
-  summary: z.string(),
-  confirm: z.string(),
-  product: z.string(),
-  fork: z.string().optional(),
-  clusterId: z.string().nullable(),
-  source: z.string().nullable(),
-  restored: z
-    .object({
-      path: z.string(),
-      bytes: z.number(),
-      sha256: z.string(),
-      takenAt: z.string().nullable(),
-      asOf: z.object({
-        index: z.number().nullable(),
-        time: z.string().nullable(),
-        bound: z.enum(['exact', 'before', 'after']),
-        missing: z.object({ from: z.number(), to: z.number() }).nullable(),
-      }),
-      replayed: z.number(),
-      keys: z.number().nullable(),
-      checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable(), detail: z.string() })),
-    })
-    .exactOptional(),
-  loss: z.object({ verdict: z.enum(['none', 'possible', 'certain']), lines: z.array(z.string()) }),
-  risks: z.array(z.string()),
-  hosts: z.array(
-    z.object({
-      host: z.string(),
-      member: z.string().nullable(),
-      endpoint: z.string().nullable(),
-      dataDir: z.string().nullable(),
-      version: z.string().nullable(),
-      found: z.string(),
-      action: word<RunReport['hosts'][number]['action']>(),
-    }),
-  ),
-  caseDir: z.string(),
-  planFile: z.string().nullable(),
-  operators: z.array(z.string()),
-  events: z.array(
-    z.object({
-      step: word<RunReport['events'][number]['step']>(),
-      host: z.string().nullable(),
-      startedAt: time,
-      endedAt: time.nullable(),
-      status: z.enum(['done', 'skipped', 'failed', 'interrupted']),
-      detail: z.string(),
-    }),
-  ),
-  startedAt: time,
-  servingAt: time.nullable(),
-  fullStrengthAt: time.nullable(),
-  voters: z.object({ healthy: z.number(), wanted: z.number() }),
-});
-
 /** Everything that a case directory records about one plan. */
 export interface PlanFiles {
   caseDir: string;
@@ -214,29 +150,6 @@ export async function readCase(
     artefacts: await hashArtefacts(caseDir, planFile, problems),
     problems,
   };
-}
-
-/**
- * Reads what `recover run` recorded in a case, which may have been moved since. Null if it recorded nothing there.
- * @throws {UnreadableError} If the record is damaged.
- */
-export function readRunRecord(caseDir: string): RunReport | null {
-  const file = path.join(caseDir, RUN_FILE);
-  if (!isFile(file)) return null;
-  const run = runSchema.safeParse(tryParseJson(readTextFile(file, MAX_RESULT_BYTES))).data;
-  if (run === undefined)
-    throw new UnreadableError(
-      file,
-      'this is not a valid record of recover run',
-      'Move it away to get a report from the plan alone',
-    );
-  return { ...run, caseDir };
-}
-
-/** The record of the `recover run` that made this plan file. Null if the plan was not made by the case's run. */
-export function readRunOfPlan(caseDir: string, planFile: string): RunReport | null {
-  const run = readRunRecord(caseDir);
-  return run !== null && hasMadePlan(run, planFile) ? run : null;
 }
 
 export function hasMadePlan(run: RunReport, planFile: string): boolean {

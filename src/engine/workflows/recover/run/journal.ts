@@ -16,6 +16,11 @@ export interface HostChange {
   readonly changeId: string;
 }
 
+export interface Ending extends Pick<RunReport, 'risks' | 'missingPods'> {
+  /** The number of healthy voters. */
+  readonly healthy: number;
+}
+
 /** A line that announces a change is written before that change is made. */
 export type JournalEntry =
   | {
@@ -24,6 +29,8 @@ export type JournalEntry =
       readonly by: string;
       /** See `Change.generationAfter`. Releases up to 0.5.0 have none. */
       readonly generation?: number;
+      /** Set if the run was a part of another change, such as a drill. */
+      readonly isPart?: true | undefined;
       readonly preview: RunReport;
       readonly targets: readonly string[];
       readonly hints: ServerHints;
@@ -61,6 +68,8 @@ export type JournalEntry =
     }
   /** The server has ended on the rebuilt data without having served, and the original files go back. */
   | { readonly event: 'taking-back' }
+  /** What a command has seen at its end. Releases up to 0.5.0 have that only in `run.json`. */
+  | ({ readonly event: 'ended' } & Ending)
   /** It precedes `done` by as long as the check of the source still takes. */
   | { readonly event: 'full-strength' }
   /** The checks of a restore. Those of a recovery are in the case beside its plan. */
@@ -118,6 +127,11 @@ export class RunJournal {
   /** See {@link StepRecorder.recordFailure}. */
   noteFailure(entry: JournalEntry): void {
     this.recorder.recordFailure(entry);
+  }
+
+  /** See {@link StepRecorder.replace}. */
+  replace(lines: readonly JournalLine[]): void {
+    this.recorder.replace(lines);
   }
 
   /** The lines of the last incident, whether it has ended or not, without the rebuilds and rejoins that were dropped. */

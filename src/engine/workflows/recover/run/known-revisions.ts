@@ -23,7 +23,7 @@ export function listRecordedRevisions(hosts: readonly HostFacts[], journal: RunJ
   return [
     linesOf(journal),
     recorded !== null && 'lines' in recorded ? recorded.lines : [],
-    ...orElse(findRunCases, [])
+    ...orElse(() => findRunCases({ skipsDamaged: true }), [])
       .map(linesOf)
       .filter((lines) => lines.some(isHere)),
   ].flatMap((lines) => lines.flatMap((line) => (line.event === 'rebuild' && line.rebuild.from.revision) || []));

@@ -9,13 +9,15 @@ import type { HostRow, RunReport, RunStep } from '../../../model/run-report.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { orElse } from '../../../system/or-else.ts';
+import { pathExists } from '../../../system/permission.ts';
 import type { ReportedRun } from '../report/from-run.ts';
 import { writeRunReport } from '../report/page.ts';
-import { readRunRecord, RUN_FILE } from '../report/read-case.ts';
+import { RUN_FILE } from '../report/read-case.ts';
 import { findNewWord } from './attestation.ts';
 import { type Course, NO_BLOCKS } from './course.ts';
 import { describePlaces, listGivenUp, previewGivenUp } from './given-up.ts';
 import { type JournalLine, RunJournal } from './journal.ts';
+import { readOldEnding } from './old-case.ts';
 import { describeMissingPods, listMissingPods, servesThroughMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { describeEarlierPods, describeReturningVoters } from './returning-voters.ts';
@@ -252,18 +254,23 @@ function remainingRisks(journal: RunJournal, state: RunReport['state'], last: Ru
   ];
 }
 
-/**
- * Reads how far the run of a case has got, or null if it has none. A run or undo that was killed has kept no report, so its
- * journal is used.
- * @throws {UnreadableError} If the kept report is damaged.
- */
+/** How far the run of a journal has got, or null if it has none. Every report of a run is made from this. */
+export function readIncident(journal: RunJournal): ReportedRun | null {
+  const { lines } = journal;
+  if (lines.length === 0) return null;
+  if (journal.isUndoing) return { ...incidentReport(journal, 'partial', null), risks: [], isUndoing: true };
+  if (journal.all('undone').length > 0) return incidentReport(journal, 'undone', null);
+  const report = incidentReport(journal, journal.all('done').length > 0 ? 'done' : 'partial', null);
+  const lastCommand = lines.slice(lines.findLastIndex(({ event }) => event === 'confirmed'));
+  const [ended = readOldEnding(report)] = journal.all('ended', lastCommand);
+  const { healthy, risks, missingPods } = ended;
+  return { ...report, risks, missingPods, voters: { ...report.voters, healthy } };
+}
+
+/** @throws {CorruptDataError} If the journal of a run that has ended is damaged. Its plan alone would tell another story. */
 export function readLatestReport(caseDir: string): ReportedRun | null {
-  const kept = readRunRecord(caseDir);
-  const journal = orElse(() => new RunJournal(caseDir), null);
-  if (journal?.isUndoing === true) return { ...incidentReport(journal, 'partial', null), risks: [], isUndoing: true };
-  if (journal?.isOpen !== true) return kept;
-  const isCurrent = kept !== null && kept.events.length >= journal.events.length;
-  return isCurrent ? kept : incidentReport(journal, 'partial', null);
+  const read = (): ReportedRun | null => readIncident(new RunJournal(caseDir));
+  return pathExists(path.join(caseDir, RUN_FILE)) ? read() : orElse(read, null);
 }
 
 /** Keeps the report in the case, as data and as a page. */

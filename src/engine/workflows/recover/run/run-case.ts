@@ -11,6 +11,7 @@ import { caseDirectories, planFiles } from '../../../operations/install/case/cas
 import { RUN_JOURNAL, RunJournal } from './journal.ts';
 import { InspectorError } from '../../../errors.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
+import { orElse } from '../../../system/or-else.ts';
 import { pathExists } from '../../../system/permission.ts';
 
 const NO_LOSS_FILE = 'previewed-without-loss';
@@ -110,12 +111,15 @@ export function continueRunCommand(journal: RunJournal): Command {
   return command('recover run', [], { ...hostFlagsOfRun(journal), ...rewind, case: journal.caseDir });
 }
 
-/** The cases in the working directory that hold a run, the newest first. */
-export function findRunCases(): RunJournal[] {
+/**
+ * The cases in the working directory that hold a run, the newest first.
+ * @param skipsDamaged Set by a caller that can do without a case, because the hosts record its run too.
+ */
+export function findRunCases({ skipsDamaged = false } = {}): RunJournal[] {
   const beganAt = (journal: RunJournal): string => journal.lines[0]?.at ?? '';
   return caseDirectories()
     .filter((directory) => pathExists(path.join(directory, RUN_JOURNAL)))
-    .map((directory) => new RunJournal(directory))
+    .flatMap((directory) => (skipsDamaged ? orElse(() => [new RunJournal(directory)], []) : new RunJournal(directory)))
     .filter((journal) => journal.lines.length > 0)
     .sort((a, b) => beganAt(b).localeCompare(beganAt(a)));
 }
@@ -126,7 +130,7 @@ export function findRunCases(): RunJournal[] {
  */
 export function chooseCase(hosts: readonly Host[]): string {
   const names = hosts.map(({ name }) => name);
-  const last = findRunCases().find((journal) =>
+  const last = findRunCases({ skipsDamaged: true }).find((journal) =>
     journal.all('confirmed').some(({ preview }) => preview.hosts.some(({ host }) => names.includes(host))),
   );
   return last?.isUnfinished === true ? last.caseDir : unusedCase(hosts);

@@ -8,6 +8,7 @@ import { placesBeside } from '../../../sites/record-places.ts';
 import { Change } from '../../../operations/change/change.ts';
 import { NO_RECORDS, readRecords } from '../../../operations/change/records.ts';
 import type { RunReport } from '../../../model/run-report.ts';
+import { caseDirectories } from '../../../operations/install/case/case-files.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { openBackup, type RunBackup } from './backup.ts';
@@ -34,9 +35,9 @@ import { refuseOldRun } from './old-case.ts';
 import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
-import { incidentReport, keepReport, previewCourse } from './report.ts';
+import { incidentReport, keepReport, previewCourse, readIncident } from './report.ts';
 import { recordInRepository } from './restored-backup.ts';
-import { chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
+import { checkRunJournal, chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { findUnrecordedRebuild, followRecord } from './follow-record.ts';
 import { claimCluster, describeOtherChanges, endEarlierClaim } from './other-changes.ts';
 import { describeLeftRewind, judgeRepetition, refuseOtherTarget } from './rewind.ts';
@@ -111,6 +112,8 @@ class Run {
 
   constructor(private readonly options: RunOptions) {
     this.runCase = new RunCase(options.caseDir ?? chooseCase(options.hosts));
+    const damaged = options.caseDir === undefined ? caseDirectories().flatMap(checkRunJournal) : [];
+    for (const { message } of damaged) options.onWarning?.(message);
   }
 
   async prepare(): Promise<PreparedRun> {
@@ -343,9 +346,10 @@ class Run {
     const runId = journal.isOpen ? journal.all('confirmed')[0]?.runId : undefined;
     journal.note({
       event: 'confirmed',
-      runId: runId ?? options.drill?.runId ?? newRunId(),
+      runId: runId ?? options.runId ?? newRunId(),
       by: operatorName(),
       generation: change.generationAfter(this.records),
+      isPart: options.within && true,
       preview,
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,
@@ -377,17 +381,15 @@ class Run {
       const strength = judgeOutcome(health, preview.voters.wanted);
       const { notes, sourceCheck, hasRepaired } = await checking.finish(strength === 'done');
       const state = sourceCheck === undefined ? strength : 'partial';
+      const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
+      const risks = [...new Set([...this.leftRewind, ...returned, ...incident.risks, ...notes])];
+      journal.note({ event: 'ended', healthy: incident.voters.healthy, risks, missingPods: incident.missingPods });
       if (state === 'done') {
         journal.note({ event: 'done' });
         runCase.promisesNoLoss = false;
       }
       await record.end(state !== 'done', true);
-      const incident = withPodStates(incidentReport(journal, state, health), survey, pods);
-      const report = {
-        ...incident,
-        ...(sourceCheck && { sourceCheck }),
-        risks: [...new Set([...this.leftRewind, ...returned, ...incident.risks, ...notes])],
-      };
+      const report = { ...(readIncident(journal) as RunReport), ...(sourceCheck && { sourceCheck }) };
       await keepReport(report, options.tool);
       await recordInRepository(this.backup, report, options);
       return { ...report, changed: hasRepaired === true || changesHosts(course) };

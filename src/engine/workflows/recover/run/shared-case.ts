@@ -1,13 +1,12 @@
-// The journal and the plan of a run are also in its record beside the servers, so that another operator can finish or
-// undo the run. That record is written before each change, and so is the one that counts.
+// The record beside the servers holds the journal and the plans of a run, so that any operator can finish or undo it.
 import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { DriftError, UsageError } from '../../../errors.ts';
 import { REWIND } from '../../../model/change-record.ts';
-import { isRecord } from '../../../model/is-record.ts';
 import type { Intent } from '../../../operations/change/change.ts';
-import { type Records, refuseLaterFormat, renamedSince } from '../../../operations/change/records.ts';
+import { followJournal, hasAllLines, readJournal } from '../../../operations/change/journal.ts';
+import { type Records, refuseLaterFormat } from '../../../operations/change/records.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { pathExists } from '../../../system/permission.ts';
@@ -18,9 +17,25 @@ import { findRunCases, RunCase, unusedCase } from './run-case.ts';
 import { describePoint } from './target.ts';
 
 const PLAN_NAME = /^plan(?:-\d+)?\.json$/;
-const HOST_FIELDS = ['host', 'source', 'running', 'replace'];
-const ID = /^[A-Za-z0-9-]{1,100}$/;
-const TARGET = z.object({ before: z.iso.datetime(), until: z.int(), timeline: z.int() }).partial().optional();
+const ID = z.string().regex(/^[A-Za-z0-9-]{1,100}$/);
+const [OBJECT, LIST] = [z.object({}), z.array(z.unknown())];
+const LOSS = z.object({ lines: LIST });
+/** The fields that the steps rely on. */
+const FIELDS = new Map<string, z.ZodType>(
+  Object.entries({
+    change: z.object({ changeId: ID }),
+    rebuild: z.object({ rebuild: z.object({ changeId: ID, from: OBJECT, former: OBJECT }), loss: LOSS }),
+    ended: z.object({ healthy: z.int(), risks: z.array(z.string()) }),
+    confirmed: z.object({
+      runId: ID,
+      target: z.object({ before: z.iso.datetime(), until: z.int(), timeline: z.int() }).partial().optional(),
+      hints: OBJECT,
+      running: LIST,
+      preview: z.object({ loss: LOSS, voters: OBJECT, risks: LIST, hosts: LIST }),
+    }),
+  }),
+);
+const LINE = z.custom<JournalLine>((line) => FIELDS.get((line as JournalLine).event)?.safeParse(line).success ?? true);
 
 /** The last run that is recorded beside the servers. */
 export interface RecordedRun {
@@ -70,75 +85,23 @@ export function readRecordedRun(records: Records): RecordedRun | { readonly doub
   const [{ recovery: record }, { recovery: doubt }] = [records.found, records.doubts];
   if (record === undefined) return doubt === undefined ? null : { doubt };
   const files = new Map(Object.entries(record.files));
-  const renamed = renamedSince(record, records);
-  const lines = record.lines.map((line) => withPresentNames(line, renamed));
-  const runId =
-    lines.every(isSoundLine) && planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name))
-      ? runIdOf(lines)
-      : undefined;
-  if (runId === undefined || !lines.every(isSoundLine)) return { doubt: 'its record is damaged' };
+  const lines = readJournal(record, records, LINE) ?? [];
+  const runId = runIdOf(lines);
+  if (runId === undefined || !planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name)))
+    return { doubt: 'its record is damaged' };
   const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
   const isUnfinished = !has('undone') && (has('undoing') || !has('done'));
   return { runId, lines, files, isUnfinished, replaces: record.replaces, generation: record.generation };
 }
 
-/** Operators may name the same machines differently. Sentences and paths keep the names with which they were written. */
-function withPresentNames(value: unknown, renamed: ReadonlyMap<string, string>, field = ''): unknown {
-  if (renamed.size === 0) return value;
-  if (typeof value === 'string') return HOST_FIELDS.includes(field) ? (renamed.get(value) ?? value) : value;
-  if (Array.isArray(value)) return value.map((item) => withPresentNames(item, renamed, field));
-  if (!isRecord(value)) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, withPresentNames(each, renamed, name)]));
-}
-
-/** Checks the fields that the steps rely on. */
-function isSoundLine(line: unknown): line is JournalLine {
-  if (!isRecord(line) || typeof line['at'] !== 'string' || typeof line['event'] !== 'string') return false;
-  const { event, preview, hints, runId, rebuild, loss, changeId } = line;
-  const isId = (id: unknown): boolean => typeof id === 'string' && ID.test(id);
-  const isLoss = (value: unknown): boolean => isRecord(value) && Array.isArray(value['lines']);
-  if (event === 'change') return isId(changeId);
-  if (event === 'rebuild')
-    return (
-      isRecord(rebuild) &&
-      isRecord(rebuild['from']) &&
-      isRecord(rebuild['former']) &&
-      isId(rebuild['changeId']) &&
-      isLoss(loss)
-    );
-  if (event !== 'confirmed') return true;
-  if (!TARGET.safeParse(line['target']).success) return false;
-  if (
-    !isId(runId) ||
-    !isRecord(hints) ||
-    !isRecord(preview) ||
-    !isLoss(preview['loss']) ||
-    !isRecord(preview['voters'])
-  )
-    return false;
-  return [line['running'], preview['risks'], preview['hosts']].every(Array.isArray);
-}
-
 /** The case on this machine that holds this run, if there is one. */
 export function findOwnCase({ runId }: RecordedRun, caseDir: string | undefined): RunJournal | undefined {
-  const cases = caseDir === undefined ? findRunCases() : [new RunJournal(caseDir)];
+  const cases = caseDir === undefined ? findRunCases({ skipsDamaged: true }) : [new RunJournal(caseDir)];
   return cases.find(({ recorded }) => runIdOf(recorded) === runId);
 }
 
-/** Whether a case has every line of the record. It may have more, if its command was killed before it recorded them. */
-function hasAllLines({ recorded }: RunJournal, { lines }: RecordedRun): boolean {
-  return lines.every(({ at, event }, index) => recorded[index]?.at === at && recorded[index].event === event);
-}
-
-/** Whether it also calls the hosts as this command does. */
-export function isUpToDate(own: RunJournal, run: RecordedRun): boolean {
-  const namesIn = (lines: readonly JournalLine[]): string =>
-    JSON.stringify(
-      own
-        .all('confirmed', lines.slice(0, run.lines.length))
-        .map(({ preview }) => preview.hosts.map(({ host }) => host)),
-    );
-  return hasAllLines(own, run) && namesIn(own.recorded) === namesIn(run.lines);
+export function isUpToDate({ recorded }: RunJournal, { lines }: RecordedRun): boolean {
+  return followJournal(recorded, lines) === recorded;
 }
 
 /**
@@ -173,7 +136,7 @@ export function adoptRecordedRun(
 export function refuseNewerRecord(records: Records, journal: RunJournal): void {
   refuseLaterFormat(records, 'recovery');
   const run = readRecordedRun(records);
-  if (run === null || 'doubt' in run || hasAllLines(journal, run)) return;
+  if (run === null || 'doubt' in run || hasAllLines(journal.recorded, run.lines)) return;
   // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
   if (run.runId !== runIdOf(journal.recorded) && records.places[0]?.isShared !== true) return;
   throw new DriftError(
@@ -189,7 +152,7 @@ function writeCase(directory: string, lines: readonly JournalLine[], files: Read
   try {
     for (const [name, content] of files)
       if (PLAN_NAME.test(name)) replaceDurably(REAL_FILES, path.join(directory, name), content, 0o600);
-    replaceDurably(REAL_FILES, path.join(directory, RUN_JOURNAL), toText(lines), 0o600);
+    runCase.journal.replace(lines);
   } finally {
     runCase.close();
   }
@@ -203,8 +166,4 @@ function planNames(lines: readonly JournalLine[]): string[] {
 
 export function runIdOf([first]: readonly JournalLine[]): string | undefined {
   return first?.event === 'confirmed' ? first.runId : undefined;
-}
-
-function toText(lines: readonly JournalLine[]): string {
-  return lines.map((line) => `${JSON.stringify(line)}\n`).join('');
 }

@@ -8,6 +8,7 @@ import type { RecordPlace } from '../../../../../src/engine/sites/transport.ts';
 import { followRecord } from '../../../../../src/engine/workflows/recover/run/follow-record.ts';
 import { type JournalEntry, RunJournal } from '../../../../../src/engine/workflows/recover/run/journal.ts';
 import type { RunOptions } from '../../../../../src/engine/workflows/recover/run/options.ts';
+import { readLatestReport } from '../../../../../src/engine/workflows/recover/run/report.ts';
 import { chooseCase } from '../../../../../src/engine/workflows/recover/run/run-case.ts';
 import { describeRun, refuseNewerRecord } from '../../../../../src/engine/workflows/recover/run/shared-case.ts';
 import { runJson } from '../../../../helpers/cli.ts';
@@ -131,6 +132,27 @@ describe('the record of a run beside its servers', () => {
     assert.deepEqual(events('case-etcd-0'), ['confirmed', 'rebuild', 'rebuilt', 'done']);
     workAs('carol');
     assert.deepEqual(await follow(), { notices: [], earlierLoss: null });
+  });
+
+  it('reports what a colleague has finished, and not the answer that the own case has kept', async () => {
+    await beginRebuild();
+    fs.writeFileSync('case-etcd-0/run.json', JSON.stringify(readLatestReport('case-etcd-0')));
+    workAs('bob');
+    await follow();
+    await note('case-etcd-0', { event: 'ended', healthy: 3, risks: ['Keep the old voters off.'] }, { event: 'done' })();
+    workAs('alice');
+    await follow();
+    const { state, voters, risks } = readLatestReport('case-etcd-0');
+    assert.deepEqual([state, voters.healthy, risks], ['done', 3, ['Keep the old voters off.']]);
+  });
+
+  it('takes the place of a damaged case, which is left as it is', async () => {
+    await beginRebuild();
+    fs.appendFileSync('case-etcd-0/run.ndjson', '\0\0\0\n');
+    const { directory } = await follow();
+    assert.deepEqual([directory, events(directory)], ['case-etcd-0.2', ['confirmed', 'rebuild', 'rebuilt']]);
+    fs.writeFileSync('case-etcd-0/run.json', '{}');
+    assert.throws(() => readLatestReport('case-etcd-0'), /not a line of a journal/);
   });
 
   it('begins a new run in a new case on hosts, with the stated loss, and that closes the first case', async () => {
