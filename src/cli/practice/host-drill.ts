@@ -12,6 +12,7 @@ import {
   DrillHosts,
   findAllServers,
   findUnfinishedDrill,
+  LeftToRecoveryError,
 } from '../../engine/workflows/drill/staging/drill-hosts.ts';
 import type { HostDrillPlan } from '../../engine/workflows/drill/staging/drill-plan.ts';
 import { DrillJournal } from '../../engine/workflows/drill/staging/drill-journal.ts';
@@ -50,22 +51,26 @@ type Work<T> = (source: DrillSource, staging: OwnCluster) => Promise<T>;
 /** Shows what a drill would do on the hosts, and changes nothing. */
 export async function previewHostDrill(
   source: DrillSource,
-  { options, history, confirm, command, isQuiet }: HostDrillRequest,
+  { options, history, confirm, command, recoverCommand, isQuiet }: HostDrillRequest,
 ): Promise<Answer<HostDrillPlan | InterruptedDrill>> {
   const scenario = scenarioNamed(source.file.scenario);
   refuseScenario(scenario, 'hosts');
   const servers = await resultOrError(findAllServers(options.hosts, options.hints));
-  const earlier = await findUnfinishedDrill(history, servers instanceof InspectorError ? [] : servers, options.hosts);
+  const found = await findUnfinishedDrill(history, servers instanceof InspectorError ? [] : servers, options);
+  const earlier = found.hosts;
   if (earlier !== null) {
     const message = `an earlier drill on ${showList(earlier)} is still running, or was interrupted`;
-    const fix = 'With --execute, the cluster is first brought back to full strength';
+    const fix =
+      found.obstacle === null
+        ? 'With --execute, the cluster is first brought back to full strength'
+        : `Only recover run can bring the cluster back from here, because ${found.obstacle}`;
     const stored = findStoredValues(history);
     return {
       data: { state: 'interrupted', hosts: earlier },
       findings: [finding('still-down', 'error', message, { fix }), ...stored],
       findingsDecide: false,
       exits: [EXIT.partial],
-      next: [withFlags(command, { execute: true })],
+      next: [found.obstacle === null ? withFlags(command, { execute: true }) : recoverCommand],
       screen: (style) => [
         ...head(style, 'UNFINISHED', message, ''),
         ...paragraphs(style, [['next', fix]]),
@@ -109,6 +114,8 @@ export async function onHosts<T>(
       await hosts
         .finishEarlier((line) => showOnStderr(() => [line]))
         .catch(async (error: unknown) => {
+          if (error instanceof LeftToRecoveryError)
+            throw withPartialResult(error, { data: null, next: [request.recoverCommand] });
           throw journal.changes() === null ? error : await notPutRight(error, hosts, request);
         });
       return await planAndRun(source, hosts, work, request);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { useBed } from '../bed/bed.ts';
+import { useBed, waitFor } from '../bed/bed.ts';
+import { readOrEmpty } from '../bed/processes.ts';
 import {
   assertAtFullStrength,
   assertNoDrillKeys,
@@ -57,18 +58,19 @@ describe('hosts: a drill on etcd that does not go as planned', function () {
       await assertNoDrillKeys(bed());
     });
 
-  it('is put right from another directory, by the addresses of its hosts, after kill -9 in its rebuild', async () => {
+  it('is put right from another directory, by the addresses of its hosts, after kill -9 before its recovery', async () => {
     const before = await etcdMemberIds(bed());
     const { preview, execute } = await previewDrill(bed(), 'quorum-loss-3');
     const running = bed().spawnCli(execute);
-    await running.waitForOutput(/s {2}start etcd-/);
+    const isEmptied = () =>
+      readOrEmpty(bed().laptopPath('drills/history/hosts.run/journal.ndjson')).includes('"aside"');
+    await waitFor('the drill sets data aside', isEmptied, 120_000, 5);
     await running.kill('SIGKILL');
-    await Promise.all(bed().members.map((n) => bed().stopService(n)));
 
     const addresses = bed().members.map((n) => bed().address(n));
     const other = ['drill', 'run', 'drill.yaml', '--host', addresses.join(), '--history', 'other', '--json'];
     assert.equal(envelopeOf<{ state: string }>(await bed().cli(other)).data.state, 'interrupted');
-    assert.match((await bed().cli([...other, '--execute'])).stderr, /original members back[^]*at full strength/);
+    assert.match((await bed().cli([...other, '--execute'])).stderr, /was interrupted[^]*at full strength/);
     await assertNoDrillKeys(bed());
     assert.deepEqual(await etcdMemberIds(bed()), before);
     // The first directory learns from the hosts that nothing is left to do.

@@ -19,31 +19,36 @@ export function readJournal<Line>(record: ChangeRecord, records: Records, schema
 
 /** Whether a cache has every recorded line. It may have more, if its command was killed before it recorded them. */
 export function hasAllLines(cached: readonly JournalLine[], recorded: readonly JournalLine[]): boolean {
-  return findInCache(cached, recorded).every((at) => at !== undefined);
+  return !findInCache(cached, recorded).includes(undefined);
 }
 
 /**
- * Brings cached lines up to date, and returns the same list if they are. Otherwise the record wins: a cached line that
- * it lacks was never acted on, because each step is recorded first. Lines from before the record's first one are of an
- * earlier run, and stay.
+ * Brings cached lines up to date, and returns the same list if they are. A line that only the cache has stays where it
+ * was written, because a change goes on if its record cannot be written. If the hosts have other names now, that holds
+ * only for lines that name none.
  */
 export function followJournal<Line extends JournalLine>(
   cached: readonly Line[],
   recorded: readonly Line[],
 ): readonly Line[] {
-  const places = findInCache(cached, recorded);
-  const own = places.map((at) => (at === undefined ? undefined : cached[at]));
-  if (recorded.every((line, at) => own[at] !== undefined && listHosts(own[at]) === listHosts(line))) return cached;
-  const first = places.find((at) => at !== undefined);
-  return [...cached.slice(0, first), ...recorded.map((line, at) => ({ ...own[at], ...line }))];
+  const own = findInCache(cached, recorded);
+  const isRenamed = recorded.some((line, at) => own[at] !== undefined && listHosts(own[at]) !== listHosts(line));
+  if (!isRenamed && !own.includes(undefined)) return cached;
+  const lines = recorded.map((line, at) => ({ ...own[at], ...line }));
+  const firstShared = cached.findIndex((line) => own.includes(line));
+  const earlier = firstShared === -1 ? cached : cached.slice(0, firstShared);
+  const unrecorded = cached
+    .slice(earlier.length)
+    .filter((line) => !own.includes(line) && !(isRenamed && listHosts(line) !== ''));
+  return [...earlier, ...lines.toSpliced(own.findLastIndex((line) => line !== undefined) + 1, 0, ...unrecorded)];
 }
 
 /** A line keeps its time and its event in every copy, and lines that share both keep their order. */
-function findInCache(cached: readonly JournalLine[], recorded: readonly JournalLine[]): (number | undefined)[] {
-  const places = new Map<string, number[]>();
+function findInCache<Line extends JournalLine>(cached: readonly Line[], recorded: readonly JournalLine[]) {
+  const alike = new Map<string, Line[]>();
   const keyOf = ({ at, event }: JournalLine): string => `${at} ${event}`;
-  for (const [at, line] of cached.entries()) places.set(keyOf(line), [...(places.get(keyOf(line)) ?? []), at]);
-  return recorded.map((line) => places.get(keyOf(line))?.shift());
+  for (const line of cached) alike.set(keyOf(line), [...(alike.get(keyOf(line)) ?? []), line]);
+  return recorded.map((line) => alike.get(keyOf(line))?.shift());
 }
 
 function listHosts(line: unknown): string {

@@ -3,6 +3,7 @@ import { RefusedError, UsageError } from '../../errors.ts';
 import { removeLeftKeys, runName } from '../../operations/change/claim.ts';
 import { whileLocked } from '../../operations/change/connected-cluster.ts';
 import type { Records } from '../../operations/change/records.ts';
+import { withPresentMembers } from './absent-members.ts';
 import type { UpgradeRequest } from './carry-out.ts';
 import type { ChoiceOptions } from './choose-upgrade.ts';
 import {
@@ -39,7 +40,8 @@ export async function chooseRollBack(
   const { opened, list, records } = seen;
   const begun = await findRollBack(found, records);
   const earlier = begun === null ? readEvents(found, records) : [];
-  const base = begun ?? withoutFile(planRollBack(found.plan, list, earlier, opened.hosts !== null), found.begunWith);
+  const upgrade = withPresentMembers(found.plan, list, earlier, records);
+  const base = begun ?? withoutFile(planRollBack(upgrade, list, earlier, opened.hosts !== null), found.begunWith);
   const { hookRestart, hookPrepare } = found.plan;
   const due = withTurns(withLateStarters(base.plan, list), { hookRestart, hookPrepare });
   const back = { ...base, plan: withTurns(due, turns, overrides) };

@@ -18,7 +18,7 @@ describe('the journal of a change and its cache', () => {
     ['fills an empty cache', '', 'abc', 'abc'],
     ['adds what a colleague has done', 'ab', 'abcd', 'abcd'],
     ['keeps lines that were not yet recorded', 'abc', 'ab', 'abc'],
-    ['drops them once a colleague has gone on', 'abx', 'abcd', 'abcd'],
+    ['keeps them in their place once a colleague has gone on', 'abx', 'abcd', 'abxcd'],
     ['keeps an earlier run', 'xy', 'ab', 'xyab'],
     ['does not repeat a run that a colleague has put after an earlier one', 'ab', 'xyabc', 'xyabc'],
     ['counts lines that look alike', 'aa', 'aaa', 'aaa'],

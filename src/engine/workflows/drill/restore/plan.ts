@@ -125,9 +125,10 @@ export function prepareRecovery(
   { hosts, names, hints, access }: Targets,
   backup: Download,
   {
+    runId,
     isCutOff,
     ...own
-  }: Pick<RunOptions, 'within' | 'isPreview' | 'onEvent' | 'onWait' | 'runId'> & { readonly isCutOff: boolean },
+  }: Pick<RunOptions, 'within' | 'isPreview' | 'onEvent' | 'onWait'> & Omit<NonNullable<RunOptions['drill']>, 'backup'>,
 ): Promise<PreparedRun> {
   return prepareRun({
     ...request,
@@ -143,7 +144,7 @@ export function prepareRecovery(
     targetMembers: hosts.length,
     rehearsal: request.isRehearsed ? request.server : undefined,
     dataOnHosts: true,
-    drill: { backup, isCutOff },
+    drill: { runId, backup, isCutOff },
   });
 }
 

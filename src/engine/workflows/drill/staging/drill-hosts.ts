@@ -26,9 +26,9 @@ import { undoRun } from '../../recover/run/undo.ts';
 import { observeStopped, type StoppedServer } from '../../../operations/restart/stopped-servers.ts';
 import type { Service } from '../../../sites/services/service.ts';
 import type { MemberStatus } from '../stage/stage.ts';
-import { type DrillChanges, type DrillJournal, readHostDrills, unfinishedIn } from './drill-journal.ts';
+import { type DrillChanges, type DrillJournal, readHostDrills } from './drill-journal.ts';
 import { describeDrill, type MemberControl, releaseOwnCluster } from './own-cluster.ts';
-import { followDrill, followRecovery, recoveryIdOf, refuseOtherHosts } from './recorded-drill.ts';
+import { type EarlierDrill, findEarlierDrill } from './recorded-drill.ts';
 import { confirmOtherVoters, SIGN_OF_LIFE_MS } from '../../../live/confirm-voters.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { withConnection } from '../../../live/with-connection.ts';
@@ -51,6 +51,16 @@ export type DrillHostOptions = Pick<
   | 'onWait'
   | 'onWarning'
 >;
+
+/** An earlier drill has left its cluster in trouble, and must not put anything back. */
+export class LeftToRecoveryError extends PartialError {
+  constructor(reason: string) {
+    super(
+      `an earlier drill was interrupted, and ${reason}`,
+      'Nothing was changed. Let recover run bring the cluster back',
+    );
+  }
+}
 
 /** Changes the hosts of a drill. Every change is in the journal before it is made, so it can always be taken back. */
 export class DrillHosts implements MemberControl {
@@ -171,7 +181,7 @@ export class DrillHosts implements MemberControl {
   /** Recovers as `recover run` does. @throws {InspectorError} Unless the cluster ends at full strength. */
   async recover(runId: string, onEvent: RunOptions['onEvent']): Promise<RunReport> {
     this.journal.add({ event: 'recovering' });
-    const report = await this.run(this.journal.caseDir(runId), ['recover'], { onEvent, runId: recoveryIdOf(runId) });
+    const report = await this.run(this.journal.caseDir(runId), ['recover'], onEvent);
     this.journal.add({ event: 'settled' });
     return report;
   }
@@ -181,12 +191,8 @@ export class DrillHosts implements MemberControl {
     return observeStopped(this.servers.map(({ host, service }) => ({ name: host.name, service })));
   }
 
-  /** Whether every host has a healthy voter of one cluster. */
-  async isHealthy(): Promise<boolean> {
-    if ((await this.countServing()) < this.servers.length) return false;
-    const list = await unlessFailed(this.live((cluster) => cluster.memberList({ timeoutMs: 2 * ASK_MS })));
-    const voters = list?.members.filter(({ role, healthy }) => role === 'voter' && healthy) ?? [];
-    return list?.leader != null && voters.length === this.servers.length && voters.length === list.members.length;
+  isHealthy(): Promise<boolean> {
+    return isHealthyOn(this.servers, this.options.access);
   }
 
   /** Waits until the cluster is healthy, after which nothing has to be taken back. @throws {PartialError} */
@@ -211,52 +217,47 @@ export class DrillHosts implements MemberControl {
   /**
    * Finishes what a drill has left that was killed. Anything may have happened since, so what the hosts show now decides:
    * a cluster that serves is never replaced by older data.
-   * @throws {UsageError} If that drill ran on other hosts.
+   * @throws {UsageError} If that drill ran on other hosts. @throws {LeftToRecoveryError}
    */
   async finishEarlier(tell: (line: string) => void): Promise<void> {
     const { journal, options } = this;
     const records = await readRecords(await placesBeside(this.servers));
-    journal.replace(followDrill(records, journal.events, options.hosts));
-    const hosts = journal.unfinished();
+    const { lines, hosts, isAdopted, obstacle } = findEarlierDrill(records, journal.events, options.hosts);
+    const isHealthy = hosts !== null && (await this.isHealthy());
+    // The record stays as it is, so that it goes on showing which change came later.
+    if (obstacle !== null && !isHealthy) throw new LeftToRecoveryError(obstacle);
+    journal.replace(lines);
     if (hosts === null) return;
-    refuseOtherHosts(hosts, options.hosts);
     const recorded = records.found.drill;
     if (recorded !== undefined && recorded.id === journal.shared[0]?.runId) {
       const { id, intent, members, voters } = recorded;
       this.record = this.change.record(records, { id, intent, members, voters, journal: () => journal.shared });
     }
     const changes = journal.changes();
-    if (changes !== null && (await this.isHealthy())) journal.add({ event: 'settled' });
-    else if (changes?.setAside.length === 0) {
-      tell(`An earlier drill was interrupted. Starting ${showList(changes.stopped)} ...`);
-      await this.putBack();
-    } else if (changes !== null) {
-      const isRecovered = followRecovery(records, changes.runId, options, journal.caseDir(changes.runId));
-      await this.finishOutage(changes, isRecovered, tell);
-    }
+    if (changes !== null && isHealthy) journal.add({ event: 'settled' });
+    else if (changes !== null) await this.bringBack(changes, isAdopted, tell);
     const problem = await releaseOwnCluster(this);
     if (problem !== null) throw new PartialError(`the keys of an earlier drill cannot be removed: ${problem}`, '');
     await this.record?.end(false, true);
     this.record = null;
-    const isHealthy = changes !== null || (await this.isHealthy());
-    tell(`${isHealthy ? 'The cluster is at full strength, and the' : 'The'} keys of the earlier drill are removed.`);
+    const isWhole = isHealthy || changes !== null;
+    tell(`${isWhole ? 'The cluster is at full strength, and the' : 'The'} keys of the earlier drill are removed.`);
   }
 
-  /** Ends the outage of an earlier drill that has set data aside. */
-  private async finishOutage(changes: DrillChanges, isRecovered: boolean, tell: (line: string) => void): Promise<void> {
-    const caseDir = this.journal.caseDir(changes.runId);
-    if (!changes.isPuttingBack && (await this.countServing()) > 0) {
+  private async bringBack(changes: DrillChanges, isAdopted: boolean, tell: (line: string) => void): Promise<void> {
+    const { runId, stopped, setAside, isPuttingBack } = changes;
+    const caseDir = this.journal.caseDir(runId);
+    const recovery = new RunJournal(caseDir);
+    if (setAside.length === 0 || (recovery.all('done').length > 0 && !isPuttingBack))
+      tell(`An earlier drill was interrupted. Starting ${showList(stopped)} ...`);
+    else if (!isAdopted && !isPuttingBack && (await countServing(this.servers, this.options.access)) > 0) {
       tell('An earlier drill was interrupted, and its cluster serves again. Adding the missing members ...');
       await this.run(caseDir, ['healthy', 'start', 'replace']);
       return this.settle();
-    }
-    tell(
-      `An earlier drill was interrupted. ${isRecovered ? 'Starting its cluster' : 'Putting the original members back'} ...`,
-    );
-    if (!isRecovered) {
-      // An undo looks for later changes itself.
-      const isUndone = changes.isRecovering && new RunJournal(caseDir).lines.length > 0;
-      if (!isUndone && !changes.isPuttingBack) await this.refuseNewData(changes.setAside, caseDir);
+    } else {
+      tell('An earlier drill was interrupted. Putting the original members back ...');
+      // The undo of a recovery looks for later changes itself.
+      if (recovery.lines.length === 0 && !isPuttingBack) await this.refuseNewData(setAside, caseDir);
       await this.restoreData();
     }
     // The survey proves that the hosts still hold one history, before their servers meet.
@@ -305,9 +306,9 @@ export class DrillHosts implements MemberControl {
   private async run(
     caseDir: string,
     expected: readonly Situation[],
-    more: Pick<RunOptions, 'onEvent' | 'runId'> = {},
+    onEvent?: RunOptions['onEvent'],
   ): Promise<RunReport> {
-    const prepared = await prepareRun({ ...this.options, ...more, dataOnHosts: true, caseDir, within: this.change });
+    const prepared = await prepareRun({ ...this.options, dataOnHosts: true, caseDir, onEvent, within: this.change });
     try {
       if (prepared.conflict !== null) throw prepared.conflict;
       const { situation, summary } = prepared.preview;
@@ -323,11 +324,6 @@ export class DrillHosts implements MemberControl {
     } finally {
       await prepared.release();
     }
-  }
-
-  private async countServing(): Promise<number> {
-    const { hosts } = await observeCluster(this.servers, hostProbes(this.options.access), { depth: 'identity' });
-    return hosts.filter(({ state }) => state?.state === 'serving').length;
   }
 
   /** A recovery and its undo change the settings. */
@@ -356,18 +352,34 @@ export async function confirmMembers(servers: readonly HostServer[], access: Clu
   });
 }
 
+async function countServing(servers: readonly HostServer[], access: ClusterAccess): Promise<number> {
+  const { hosts } = await observeCluster(servers, hostProbes(access), { depth: 'identity' });
+  return hosts.filter(({ state }) => state?.state === 'serving').length;
+}
+
+/** Whether every host has a healthy voter of one cluster. */
+async function isHealthyOn(servers: readonly HostServer[], access: ClusterAccess): Promise<boolean> {
+  if ((await countServing(servers, access)) < servers.length) return false;
+  const asked = withConnection(access.open(servers), (cluster) => cluster.memberList({ timeoutMs: 2 * ASK_MS }));
+  const list = await unlessFailed(asked);
+  const voters = list?.members.filter(({ role, healthy }) => role === 'voter' && healthy) ?? [];
+  return list?.leader != null && voters.length === servers.length && voters.length === list.members.length;
+}
+
 /**
- * Finds the hosts of a drill that is running or was interrupted, in the history or in the record. It only reads.
- * @param servers Those that were found, of which there may be none.
- * @throws {UsageError} If they are other hosts.
+ * Finds a drill that is running or was interrupted, for a preview. One that is known only from the record does not count
+ * if its cluster is healthy.
+ * @param servers Empty if a host cannot be used.
+ * @throws {UsageError} If it ran on other hosts.
  */
 export async function findUnfinishedDrill(
   history: string,
   servers: readonly HostServer[],
-  named: readonly Host[],
-): Promise<readonly string[] | null> {
+  { hosts, access }: Pick<DrillHostOptions, 'hosts' | 'access'>,
+): Promise<Pick<EarlierDrill, 'hosts' | 'obstacle'>> {
   const records = servers.length === 0 ? NO_RECORDS : await readRecords(await placesBeside(servers));
-  const earlier = unfinishedIn(followDrill(records, readHostDrills(history), named));
-  if (earlier !== null) refuseOtherHosts(earlier, named);
-  return earlier;
+  const earlier = findEarlierDrill(records, readHostDrills(history), hosts);
+  const isAsked = servers.length > 0 && earlier.hosts !== null && (earlier.isAdopted || earlier.obstacle !== null);
+  if (!isAsked || !(await isHealthyOn(servers, access))) return earlier;
+  return { hosts: earlier.isAdopted ? null : earlier.hosts, obstacle: null };
 }

@@ -37,6 +37,8 @@ export interface DrillEvent extends PlanEvent, Partial<StoppedMember> {
   readonly runId?: string;
   readonly hosts?: readonly string[];
   readonly keys?: DrillKeys;
+  /** For `begin`, in the cache only: the drill ran in another directory, which has the case of its recovery. */
+  readonly isAdopted?: true;
   /** For `stop`: the name of the hooks' files. Without it, an old release has named them in another way. */
   readonly fileName?: string;
 }
@@ -79,7 +81,9 @@ export class DrillJournal extends PlanJournal<DrillEvent> {
   /** The lines of the last drill, for its record. A command may hold secrets, and nobody must run one that a host has supplied. */
   get shared(): DrillEvent[] {
     const begin = this.events.findLastIndex(({ event }) => event === 'begin');
-    return this.events.slice(Math.max(0, begin)).map(({ start: _start, cwd: _cwd, ...line }) => line);
+    return this.events
+      .slice(Math.max(0, begin))
+      .map(({ start: _start, cwd: _cwd, isAdopted: _isAdopted, ...line }) => line);
   }
 
   /** Null if no member was left down. */
@@ -163,7 +167,7 @@ export function unfinishedIn(events: readonly DrillEvent[]): readonly string[] |
   return events.findLast(({ event }) => event === 'begin')?.hosts ?? [];
 }
 
-function changesIn(events: readonly DrillEvent[]): DrillChanges | null {
+export function changesIn(events: readonly DrillEvent[]): DrillChanges | null {
   const stops = openStops(events);
   if (stops.length === 0) return null;
   const { runId = '', hosts = [] } = events.findLast(({ event }) => event === 'begin') ?? {};

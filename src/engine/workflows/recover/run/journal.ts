@@ -29,8 +29,6 @@ export type JournalEntry =
       readonly by: string;
       /** See `Change.generationAfter`. Releases up to 0.5.0 have none. */
       readonly generation?: number;
-      /** Set if the run was a part of another change, such as a drill. */
-      readonly isPart?: true | undefined;
       readonly preview: RunReport;
       readonly targets: readonly string[];
       readonly hints: ServerHints;

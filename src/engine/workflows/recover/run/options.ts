@@ -87,10 +87,10 @@ export interface RunOptions {
   readonly confirm?: string | undefined;
   /** Set if the run is a part of another change, whose lock it shares. It then continues no run of another operator. */
   readonly within?: Change;
-  /** The id of a new run, with which the ids of all its changes on the hosts begin. */
-  readonly runId?: string | undefined;
   /** Set for a restore drill, which has its own record on the hosts, and takes every change back itself. */
   readonly drill?: {
+    /** The ids of all changes on the hosts begin with it. */
+    readonly runId: string;
     readonly backup: RunBackup;
     /** Whether the cut stands, or is going to, so that the join settings lead nowhere. */
     readonly isCutOff: boolean;

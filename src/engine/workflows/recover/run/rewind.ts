@@ -2,7 +2,7 @@
 import crypto from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { UsageError } from '../../../errors.ts';
-import { formatCommand } from '../../../model/command.ts';
+import { formatCommand, placeholder, type ToolCommand, withFlags } from '../../../model/command.ts';
 import { showTime } from '../../../model/measure-words.ts';
 import type { RestoreTarget, RunReport } from '../../../model/run-report.ts';
 import type { Records } from '../../../operations/change/records.ts';
@@ -51,9 +51,15 @@ export function refuseOtherTarget(journal: RunJournal, options: RunOptions): voi
 export function describeLeftRewind(journal: RunJournal, { repo }: RunOptions): string | null {
   const point = describePoint(journal.binding?.target);
   if (point === null || repo !== undefined || journal.rebuild !== null) return null;
+  // The notice goes into the record, which must hold no command of the operator.
+  const { serviceStop, serviceStart } = journal.all('confirmed').at(-1)?.hints ?? {};
+  const rewind = withFlags(continueRunCommand(journal) as ToolCommand<'recover run'>, {
+    'service-stop': serviceStop && placeholder('command'),
+    'service-start': serviceStart && placeholder('command'),
+  });
   return (
     `The run in ${journal.caseDir} was to take the cluster back to its state ${point}, and has replaced no data. ` +
-    `This command does not rewind it. This one does: ${formatCommand(continueRunCommand(journal))}`
+    `This command does not rewind it. This one does: ${formatCommand(rewind)}`
   );
 }
 

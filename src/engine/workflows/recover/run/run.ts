@@ -346,10 +346,9 @@ class Run {
     const runId = journal.isOpen ? journal.all('confirmed')[0]?.runId : undefined;
     journal.note({
       event: 'confirmed',
-      runId: runId ?? options.runId ?? newRunId(),
+      runId: runId ?? options.drill?.runId ?? newRunId(),
       by: operatorName(),
       generation: change.generationAfter(this.records),
-      isPart: options.within && true,
       preview,
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,

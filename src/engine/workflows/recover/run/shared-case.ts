@@ -120,6 +120,7 @@ export function adoptRecordedRun(
       `the record beside the servers holds another run than ${caseDir}`,
       'Leave out --case, or name a new directory',
     );
+  // Lines that only the case has are dropped, because the run that went on without them has used their change ids.
   // Whoever may write the record must not be able to point this operator's commands at other hosts.
   const adopted = run.lines.map((line): JournalLine => {
     if (line.event !== 'confirmed') return line;

@@ -5,7 +5,7 @@ import {
   readHostDrills,
   unfinishedIn,
 } from '../../../../../src/engine/workflows/drill/staging/drill-journal.ts';
-import { followDrill } from '../../../../../src/engine/workflows/drill/staging/recorded-drill.ts';
+import { findEarlierDrill } from '../../../../../src/engine/workflows/drill/staging/recorded-drill.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 describe('drill: the journal', () => {
@@ -93,38 +93,55 @@ describe('drill: the journal in the record', () => {
     { event: 'keys', keys },
     { event: 'stop', hosts: ['a'] },
   );
-  const follow = (record, cached = [], names = hosts) => {
-    const machineOf = (at) => ({ system: 'image', links: [`${at}`] });
-    const known = hosts.map((name, at) => ({ name, machine: machineOf(at) }));
-    const drill = { id: 'one', isOpen: true, replaces: [], hosts: known, lines: killed, ...record };
-    const places = names.map((name, at) => ({ knownAs: () => ({ name, machine: machineOf(at) }) }));
-    return followDrill(
-      { found: { drill }, places },
+  function find({ others = {}, ...record }, cached = [], names = hosts) {
+    const known = (list) => list.map((name, at) => ({ name, machine: { system: 'image', links: [`${at}`] } }));
+    const written = { id: 'one', call: 'first', generation: 5, isOpen: true, replaces: [], hosts: known(hosts) };
+    const found = { ...others, drill: { ...written, lines: killed, ...record } };
+    return findEarlierDrill(
+      { found, places: known(names).map((each) => ({ knownAs: () => each })) },
       cached,
-      names.map((name) => ({ name })),
+      known(names),
     );
-  };
+  }
 
   it('shows a killed drill in any directory, under the present names of its hosts', () => {
-    assert.deepEqual(follow({}), killed);
     for (const cached of [[], killed]) {
-      const lines = follow({}, cached, ['x', 'y', 'z']);
-      assert.deepEqual([unfinishedIn(lines), lines.at(-1).hosts], [['x', 'y', 'z'], ['x']]);
+      const { hosts, lines, isAdopted, obstacle } = find({}, cached, ['x', 'y', 'z']);
+      assert.deepEqual(
+        [hosts, lines.at(-1).hosts, isAdopted, obstacle],
+        [['x', 'y', 'z'], ['x'], cached !== killed, null],
+      );
     }
   });
 
   it('ends the cached drill once a colleague has put it right, or has run another since', () => {
     const end = [{ event: 'settled' }, { event: 'removed' }];
-    assert.equal(unfinishedIn(follow({ isOpen: false, lines: [...killed, ...stamp(1, ...end)] }, killed)), null);
+    assert.equal(find({ isOpen: false, lines: [...killed, ...stamp(1, ...end)] }, killed).hosts, null);
     const lines = stamp(1, { event: 'begin', runId: 'two', hosts }, ...end);
-    assert.equal(unfinishedIn(follow({ id: 'two', isOpen: false, replaces: ['one'], lines }, killed)), null);
-    assert.equal(follow({ id: 'two', lines }, killed), killed);
+    assert.equal(find({ id: 'two', isOpen: false, replaces: ['one'], lines }, killed).hosts, null);
+    assert.equal(find({ id: 'two', lines }, killed).lines, killed);
   });
 
   it('is left alone if it is finished, is about other hosts, or names keys that are not its own', () => {
-    assert.deepEqual(follow({ isOpen: false }), []);
-    assert.deepEqual(follow({}, [], ['a', 'b', 'c', 'd', 'e']), []);
+    assert.deepEqual(find({ isOpen: false }).lines, []);
+    assert.deepEqual(find({}, [], ['a', 'b', 'c', 'd', 'e']).lines, []);
     const lines = killed.with(1, { ...killed[1], keys: { ...keys, prefix: 'orders/' } });
-    assert.deepEqual(follow({ lines }), []);
+    assert.deepEqual(find({ lines }).lines, []);
+  });
+
+  it('lets only its own directory take back a recovery, however often another one tries', () => {
+    for (const event of ['recovering', 'putting-back']) {
+      const lines = [...killed, ...stamp(1, { event })];
+      assert.equal(find({ lines }, lines).obstacle, null);
+      assert.match(find({ lines }).obstacle, /ran in another directory/);
+      assert.match(find({ lines }, find({}).lines).obstacle, /ran in another directory/);
+    }
+  });
+
+  it('puts nothing back once another command has changed the cluster', () => {
+    const after = (call, generation) =>
+      find({ others: { recovery: { call, generation, operators: ['bob'], command: 'recover run' } } }, killed).obstacle;
+    assert.match(after('second', 6), /^bob has changed the cluster since, with recover run$/);
+    assert.deepEqual([after('first', 6), after('earlier', 4)], [null, null]);
   });
 });
