@@ -92,6 +92,18 @@ describe('the admission of a snapshot to a repository of made-up records', () =>
       assert.equal(verdictOn(snapshot), 'stranger');
   });
 
+  it('rejects the recovery of a refused cluster, unless its source reaches the end of the backups', () => {
+    const recovered = (index: number) => {
+      const [from, to] = [
+        { members: ['m1'], index },
+        { members: ['m2'], index, revision: null },
+      ];
+      const refusal = { ...REFUSAL, members: ['m1'] };
+      return verdictOn({ ...STRANGER, index: index + 1 }, { refusal }, [descent({ kind: 'recovery', from, to })]);
+    };
+    assert.deepEqual([recovered(4), recovered(1000)], ['stranger', 'admitted']);
+  });
+
   it('rejects a Vault that was initialised again under the same names, and a Consul with other servers', () => {
     for (const index of [4, 900, 5000]) {
       assert.equal(verdictOn({ ...VAULT, clusterId: 'c2', index }, holding(VAULT)), 'stranger');

@@ -71,7 +71,7 @@ describe('a wrong clock on the backup host', () => {
   it('is noticed at once when it steps, also if the servers no longer tell their time', async () => {
     let [elapsedMs, errorMs, asked] = [0, 0, 0];
     [Date.now, performance.now] = [() => HOUR_MS + elapsedMs + errorMs, () => elapsedMs];
-    const source = { readClock: async () => (asked++ === 0 ? HOUR_MS : null) };
+    const source = { endpoints: ['a'], readClock: async () => (asked++ === 0 ? HOUR_MS : null) };
     const clock = new CheckedClock();
     const read = async () => clock.compare(source, { endpoint: 'a' }).then(() => clock.read().aheadMs);
     elapsedMs = 0;
@@ -80,6 +80,30 @@ describe('a wrong clock on the backup host', () => {
     assert.deepEqual([await read(), asked], [40_000, 2]);
     errorMs = 0;
     assert.equal(await read(), 0);
+  });
+
+  it('is compared with the other servers if the leader shares it, and one wrong follower raises no doubt', async () => {
+    const read = async (errors: Record<string, number>) => {
+      const clock = new CheckedClock();
+      const readClock = async (endpoint: string) => Date.now() + errors[endpoint];
+      await clock.compare({ endpoints: Object.keys(errors), readClock }, { endpoint: 'leader' });
+      return Math.round(clock.read().aheadMs / 10_000) * 10;
+    };
+    assert.equal(await read({ leader: 0, b: 40_000, c: 40_000 }), -40);
+    assert.equal(await read({ leader: 40_000, b: 0, c: 0 }), -40);
+    assert.equal(await read({ leader: 0, b: 0, c: 40_000 }), 0);
+  });
+
+  it('stays in doubt after a restart of the shipper, until a server has told its time', async () => {
+    const { world, ship, countOffered } = await begin(-40_000);
+    await ship(name('good', 10));
+    await world.stopShipper(false);
+    world.tellsTime = false;
+    await world.startShipper(-40_000);
+    await ship(name('more', 5));
+    const beforeMs = world.nowMs();
+    await ship(name('mistake', 22));
+    assert.equal((await countOffered(beforeMs)).at(-1), 37);
   });
 
   it('stays in doubt for an upload that is repeated after its correction', async () => {

@@ -15,6 +15,8 @@ import {
 } from '../../src/engine/workflows/repository/descent.ts';
 import { DirectoryStore } from '../../src/engine/workflows/repository/directory-store.ts';
 import { prune } from '../../src/engine/workflows/repository/prune.ts';
+import { describeReplaced, recordUndo } from '../../src/engine/workflows/recover/run/record-descent.ts';
+import { refuseRewound } from '../../src/engine/workflows/repository/rewound.ts';
 import { saveToRepository } from '../../src/engine/workflows/repository/save.ts';
 import { ROOT } from '../helpers/cli.ts';
 import { MemoryStore } from './model/memory-store.ts';
@@ -78,6 +80,46 @@ describe('the records of descent', () => {
     await recordInStore(async () => store, RESTORE);
     await save('old');
     await assert.rejects(save('new'), { rule: 'other-cluster' });
+  });
+
+  it('keep the newest state from being restored after a rewind, until a snapshot or an undo follows', async () => {
+    const rewind = { ...RESTORE, kind: 'rewind', hasStarted: true, from: { members: ['old'], index: 3, timeline: 1 } };
+    const refuse = async (descents, target = {}) => {
+      const catalog = await readCatalog(store);
+      return refuseRewound(
+        { origin: { catalog, backup: catalog.backups[0] }, complete: { index: 5 } },
+        descents,
+        target,
+      );
+    };
+    assert.match((await refuse([rewind])).hint, /add --until 3\. .* add --until 5$/);
+    assert.equal(await refuse([rewind], { until: 5 }), null);
+    assert.equal(await refuse([{ ...rewind, hasStarted: undefined }]), null);
+    assert.equal(await refuse([rewind, { ...RESTORE, id: 'run-1-undone', kind: 'undo' }]), null);
+    await recordInStore(async () => store, rewind);
+    await save('new');
+    assert.equal(await refuse([rewind]), null);
+  });
+
+  it('vouch for the cluster that an undo brings back only if that has held all that the backups do', async () => {
+    const catalog = await readCatalog(store);
+    const undo = async (changeId: string, memberId: string, index: number, refusal = null) => {
+      const origin = { catalog: { ...catalog, refusal }, backup: catalog.backups[0] };
+      const course = { situation: 'restore', hosts: [], backup: { snapshot: {}, kin: ['old'], fetched: { origin } } };
+      const report = { memberId, confState: { voters: [memberId] }, lastEntry: { index }, commitFloor: index };
+      const replaced = describeReplaced(course, { disks: [{ evidence: { report, configurations: [] } }] });
+      const rebuild = { changeId, from: { restored: '' }, memberId: 'new', former: { lastIndex: 5 }, replaced };
+      const lines = { rebuild: [{ rebuild }], starting: [{}], confirmed: [{ repo: store.location }] };
+      const warnings: string[] = [];
+      await recordUndo({ all: (event) => lines[event] }, [], (text) => warnings.push(text));
+      const isRecorded = fs.existsSync(path.join(store.location, `history/descent/${changeId}-undone.json`));
+      assert.equal(/do not follow/.test(warnings.join()), !isRecorded);
+      return isRecorded;
+    };
+    assert.equal(await undo('ahead', 'old', 9), true);
+    assert.equal(await undo('emptied', 'old', 2), false);
+    assert.equal(await undo('stranger', 'other', 9), false);
+    assert.equal(await undo('refused', 'old', 9, { clusterId: 'dc1', members: ['old'] }), false);
   });
 
   it('of a later format are left alone, and named', async () => {

@@ -1,4 +1,7 @@
 // What the snapshot commands do and show for a repository.
+import { unlessFailed } from '../../engine/live/failures.ts';
+import { readDescents } from '../../engine/workflows/repository/descent.ts';
+import { refuseRewound } from '../../engine/workflows/repository/rewound.ts';
 import { UNCONFIRMED } from '../../engine/disk/snapshots/check-list.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { command, placeholder } from '../../engine/model/command.ts';
@@ -40,8 +43,13 @@ export interface RepositoryData {
   verified?: Omit<RepositoryVerification, 'findings' | 'catalog'>;
 }
 
+/** @throws {RewoundError} */
 export async function fetchFrom(location: string, options: FetchOptions): Promise<FetchedBackup> {
-  return fetchWholeBackup(await openRepository(location), options);
+  const store = await openRepository(location);
+  const fetched = await fetchWholeBackup(store, options);
+  const refusal = refuseRewound(fetched, (await unlessFailed(readDescents(store)))?.descents ?? [], options);
+  if (refusal !== null) throw refusal;
+  return fetched;
 }
 
 export async function listRepository(repo: string): Promise<Answer<RepositoryData>> {

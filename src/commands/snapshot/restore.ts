@@ -34,6 +34,7 @@ import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cl
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import type { FetchedBackup } from '../../engine/workflows/repository/fetch.ts';
+import { RewoundError } from '../../engine/workflows/repository/rewound.ts';
 import { ShortfallError } from '../../engine/workflows/repository/shortfall.ts';
 import { explainDenial } from '../../engine/system/denial.ts';
 
@@ -109,7 +110,7 @@ hosts.`;
       const given = withFlags(preview, { override: [...overrides] });
       if (error instanceof ShortfallError)
         throw withPartialResult(error, { data: null, next: [withFlags(given, error.flags)] });
-      if (error instanceof ClockDoubtError) {
+      if (error instanceof ClockDoubtError || error instanceof RewoundError) {
         const next = error.targets.map((target) => withFlags(given, { before: undefined, ...target }));
         throw withPartialResult(error, { data: null, next });
       }

@@ -39,6 +39,11 @@ export const REPLAYING = {
         "The entry that `--before` means depends on a time that is in doubt: the clock of the backup disagreed with the servers', or the times of the log fall.",
       remedy: 'Give one of the entries that the message names, or one between them, with `--until`.',
     },
+    rewound: {
+      cause:
+        'The cluster was rewound, and no snapshot has been stored since, so the newest state of the repository holds what the rewind has discarded.',
+      remedy: 'Give one of the two entries that the message names with `--until`.',
+    },
     'no-server': {
       cause: "etcd's log is applied by an etcd of the minor version that wrote it, and none was found.",
       remedy: 'Name one with `--binary` or `ETCD_BINARY`.',

@@ -46,13 +46,7 @@ describe('hosts: what release 0.5.0 has left unfinished', function () {
     return done.data;
   }
 
-  it('is finished by a colleague if it is an upgrade', async () => {
-    await writeKeys(bed(), 'before', 3);
-    await killAt('a', 'upgrade plan --soak 0s --to 3.5.16 -o up.yaml', 'up.yaml.run/journal.ndjson', 'stopped');
-    assert.equal((await carryOut('b', onHosts('upgrade run'))).state, 'done');
-    await bed().waitHealthy();
-  });
-
+  // Its record has no generation, so any record of this version would count as that of a later change.
   it('is put right by the same command if it is a drill', async () => {
     const before = await bed().readAll(3);
     await bed().client([
@@ -69,6 +63,13 @@ describe('hosts: what release 0.5.0 has left unfinished', function () {
     assert.equal(code, 2, said);
     await bed().waitHealthy();
     assert.deepEqual(await bed().readAll(3), before);
+  });
+
+  it('is finished by a colleague if it is an upgrade', async () => {
+    await writeKeys(bed(), 'before', 3);
+    await killAt('a', 'upgrade plan --soak 0s --to 3.5.16 -o up.yaml', 'up.yaml.run/journal.ndjson', 'stopped');
+    assert.equal((await carryOut('b', onHosts('upgrade run'))).state, 'done');
+    await bed().waitHealthy();
   });
 
   it('is finished and undone by a colleague who names other addresses, if it is a recovery', async () => {

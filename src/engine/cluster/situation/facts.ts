@@ -40,6 +40,8 @@ export interface Rebuild {
   readonly replaced?: {
     readonly ids: readonly string[];
     readonly index: number;
+    /** Set unless they are known to have held all that a restore has put in their place, and to be of that cluster. */
+    readonly isForeign?: true;
     /** The timeline that was read from a repository, and where it ended. */
     readonly backups?: { readonly timeline: number; readonly index: number; readonly isNewest: boolean };
   };

@@ -12,6 +12,8 @@ const RESOLUTION_MS = 1000;
 /** A step of this machine's clock shows at once, because the monotonic clock does not take it. */
 const STEP_MS = 500;
 const COMPARE_AGAIN_MS = 60_000;
+/** Until the first answer. */
+const RETRY_MS = 5000;
 
 export interface ClockReading {
   readonly atMs: number;
@@ -19,29 +21,62 @@ export interface ClockReading {
   readonly aheadMs: number;
 }
 
+/** A server's time minus the monotonic clock lies between these. */
+interface Bounds {
+  readonly low: number;
+  readonly high: number;
+}
+
 export class CheckedClock {
-  /** The servers' time minus the monotonic clock lies between these. */
-  private servers: { readonly low: number; readonly high: number } | null = null;
+  /** What the servers have answered to the last question, and the last answer of a named one. */
+  private readonly answers = new Map<string, Bounds>();
+  private named: Bounds | null = null;
   private asked = { endpoint: '', at: -Infinity, offsetMs: 0 };
   private isInDoubt = false;
 
-  /** Asks the server for its time, unless the last answer still holds. Without an answer, the one before counts. */
-  async compare(source: Pick<BackedUpCluster, 'readClock'>, server: { readonly endpoint: string } | undefined) {
-    if (source.readClock === undefined || server === undefined) return;
+  /** False until a server has told its time. A reading then shows no doubt, and must not end one. */
+  get isCompared(): boolean {
+    return this.named !== null || this.answers.size > 0;
+  }
+
+  /**
+   * Asks the servers for their time, unless the last answers still hold. Without an answer, the one before counts. It
+   * waits only for the named one, which may be this very machine.
+   */
+  async compare(
+    source: Pick<BackedUpCluster, 'readClock' | 'endpoints'>,
+    server: { readonly endpoint: string } | undefined,
+  ) {
+    const { readClock, endpoints } = source;
+    if (readClock === undefined || server === undefined) return;
     const [{ endpoint }, at, { asked }] = [server, performance.now(), this];
     const offsetMs = Date.now() - at;
     const hasStepped = Math.abs(offsetMs - asked.offsetMs) > STEP_MS;
-    if (endpoint === asked.endpoint && !hasStepped && at - asked.at < COMPARE_AGAIN_MS) return;
+    const isFresh = at - asked.at < (this.isCompared ? COMPARE_AGAIN_MS : RETRY_MS);
+    if (endpoint === asked.endpoint && !hasStepped && isFresh) return;
     this.asked = { endpoint, at, offsetMs };
-    const toldMs = await unlessFailed(source.readClock(endpoint, STATUS_MS));
-    if (toldMs !== null) this.servers = { low: toldMs - performance.now(), high: toldMs + RESOLUTION_MS - at };
+    const ask = async (each: string): Promise<void> => {
+      const toldMs = await unlessFailed(readClock(each, STATUS_MS));
+      if (toldMs === null) this.answers.delete(each);
+      else this.answers.set(each, { low: toldMs - performance.now(), high: toldMs + RESOLUTION_MS - at });
+    };
+    for (const other of endpoints) if (other !== endpoint) ask(other).catch(() => {});
+    await ask(endpoint);
+    this.named = this.answers.get(endpoint) ?? this.named;
   }
 
+  /** The named server counts, and so do the middle ones, so that one follower with a wrong clock raises no doubt. */
   read(): ClockReading {
     const atMs = Date.now();
-    if (this.servers === null) return { atMs, aheadMs: 0 };
     const offsetMs = atMs - performance.now();
-    const [least, most] = [offsetMs - this.servers.high, offsetMs - this.servers.low];
+    const all = [...this.answers.values()].toSorted((a, b) => a.low - b.low);
+    const middle = all.slice(Math.floor((all.length - 1) / 2), Math.floor(all.length / 2) + 1);
+    const [widest] = [this.named ?? [], middle]
+      .flat()
+      .map(({ low, high }) => ({ least: offsetMs - high, most: offsetMs - low }))
+      .toSorted((a, b) => Math.max(b.least, -b.most) - Math.max(a.least, -a.most));
+    if (widest === undefined) return { atMs, aheadMs: 0 };
+    const { least, most } = widest;
     this.isInDoubt = Math.max(least, -most) > (this.isInDoubt ? TOGETHER_MS : APART_MS);
     return { atMs, aheadMs: this.isInDoubt ? Math.round(least > 0 ? most : least) : 0 };
   }

@@ -24,6 +24,8 @@ const DESCENT = z.object({
   format: z.literal(DESCENT_FORMAT),
   id: z.string().regex(/^[\w-]{1,128}$/),
   kind: z.enum(['recovery', 'restore', 'rewind', 'undo']),
+  /** Set if it has taken the place of the old cluster. A member that `snapshot restore` has built may be only a copy. */
+  hasStarted: z.literal(true).optional(),
   /** Only for people. Nothing is decided by it. */
   at: z.string(),
   product: z.string(),

@@ -43,6 +43,12 @@ export async function recordRestoredMember(
     to: { members: member.id === null ? [] : [member.id], index, revision: bumpedRevision ?? null },
     leavesEntries,
   });
+  const { refusal } = catalog;
+  // The next attempt to back that one up would use the record up.
+  if (refusal !== null && member.id !== null && refusal.members?.includes(member.id) === true)
+    problems.push(
+      `the repository has refused a cluster that has a member ${member.id} too, and may take this one for it`,
+    );
   return problems.map((problem) =>
     finding('descent-not-recorded', 'warn', `${problem}, so ${unfollowed}`, { fix: FIX }),
   );

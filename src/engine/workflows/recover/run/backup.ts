@@ -41,6 +41,7 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
   const { watchFeed } = await import('../../repository/feed.ts');
   const { readDescents } = await import('../../repository/descent.ts');
   const { traceDescents } = await import('../../repository/history/kinship.ts');
+  const { refuseRewound } = await import('../../repository/rewound.ts');
   const wanted = { identity, timeline, beforeMs, until, ...readOptions(options) };
   const store = await openRepository(repo);
   const fetched = await fetchBackup(store, wanted);
@@ -49,6 +50,7 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
     snapshot: requireChecksum(fetched.snapshot.report, overrides),
     fetched,
     kin: traceDescents(fetched.origin.catalog, descents).members,
+    rewound: refuseRewound(fetched, descents, wanted),
     store,
     feed: await watchFeed(store),
   };
@@ -92,16 +94,18 @@ async function planRewind(
 }
 
 /** @param rival See `planLongestReplay`. */
-export function chooseReplay(
+export async function chooseReplay(
   backup: RunBackup & { readonly options: RunOptions },
   pick: HostsPick,
   rival: string | null,
   findRemote: FindRemoteProgram,
 ): Promise<ReplayChoice> {
-  const { fetched, options } = backup;
-  return fetched !== undefined && isRewind(options)
-    ? planRewind(fetched, options, findRemote)
-    : planLongestReplay(backup, pick, rival, findRemote);
+  const { fetched, rewound, options } = backup;
+  if (fetched !== undefined && isRewind(options)) return planRewind(fetched, options, findRemote);
+  const choice = await planLongestReplay(backup, pick, rival, findRemote);
+  if (rewound == null || (rival !== null && (choice.replay ?? choice.refusal) === undefined)) return choice;
+  const keep = rival === null ? '' : `. To recover from ${rival} alone, add --keep ${rival}`;
+  return { refusal: new RefusedError(rewound.rule, rewound.reason, `${rewound.hint}${keep}`) };
 }
 
 /**

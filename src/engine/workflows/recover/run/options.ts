@@ -1,3 +1,4 @@
+import type { RefusedError } from '../../../errors.ts';
 import type { Host } from '../../../sites/host.ts';
 import type { HostNames } from '../../../sites/named-hosts.ts';
 import type { RehearsalServerOptions } from '../../../live/servers/rehearsal.ts';
@@ -19,6 +20,8 @@ export interface RunBackup {
   readonly fetched?: FetchedBackup;
   /** The members of all clusters that the repository holds, or that were restored from those. */
   readonly kin?: readonly string[];
+  /** Set if its newest state was wanted, and would undo a rewind. */
+  readonly rewound?: RefusedError | null;
   /** The repository, if the run has opened it itself. */
   readonly store?: ObjectStore;
   /** Set if a shipper was feeding the repository before the hosts were surveyed. */

@@ -4,15 +4,21 @@ import { serversOn } from '../../../cluster/situation/judge.ts';
 import { provenCluster } from '../../../cluster/view.ts';
 import { InspectorError } from '../../../errors.ts';
 import { resultOrError } from '../../../live/failures.ts';
+import { serversOf } from '../../../model/snapshot-file.ts';
 import { placesBeside } from '../../../sites/record-places.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { type Descent, DESCENT_FORMAT, recordInStore, recordOnHosts } from '../../repository/descent.ts';
+import { mayBeRefused } from '../../repository/history/kinship.ts';
 import type { Course } from './course.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import { isFedByOther } from './other-feeder.ts';
 import type { HostsPick } from './ranking.ts';
 import { isRewind } from './target.ts';
+
+const NOT_FOLLOWED =
+  'The backups do not follow the cluster that this undo brings back, because it may lack what they hold. ' +
+  'If it is to take their place, run snapshot save --repo on it once with --override other-cluster.';
 
 interface Audience {
   readonly servers: readonly HostServer[];
@@ -21,17 +27,20 @@ interface Audience {
 }
 
 /** What the hosts hold before a rebuild. A run that is continued can no longer see that, so the journal keeps it. */
-export function describeReplaced({ hosts, backup }: Course, pick: HostsPick | null): NonNullable<Rebuild['replaced']> {
-  const lists = hosts.flatMap(({ host }) => provenCluster(host)?.list ?? []);
-  const disks = pick?.disks ?? [];
-  const { origin, knownEnd } = backup?.fetched ?? {};
+export function describeReplaced(course: Course, pick: HostsPick | null): NonNullable<Rebuild['replaced']> {
+  const lists = course.hosts.flatMap(({ host }) => provenCluster(host)?.list ?? []);
+  const reports = (pick?.disks ?? []).map(({ evidence }) => evidence.report);
+  const { origin, knownEnd } = course.backup?.fetched ?? {};
+  const ids = [
+    ...new Set([...lists.flatMap(({ members }) => members.map(({ id }) => id)), ...serversOn(pick?.disks ?? [])]),
+  ];
+  const committed = lists.map(({ commitIndex }) => commitIndex);
+  const applied = course.hosts.map(({ host }) => host.state?.index ?? 0);
+  const lastIndex = Math.max(0, ...committed, ...applied, ...reports.map(({ lastEntry }) => lastEntry.index));
   return {
-    ids: [...new Set([...lists.flatMap(({ members }) => members.map(({ id }) => id)), ...serversOn(disks)])],
-    index: Math.max(
-      0,
-      ...lists.map(({ commitIndex }) => commitIndex),
-      ...disks.map(({ evidence }) => evidence.report.commitFloor),
-    ),
+    ids,
+    index: Math.max(0, ...committed, ...reports.map(({ commitFloor }) => commitFloor)),
+    ...(course.situation === 'restore' && !continuesBackup(course, ids, lastIndex) && { isForeign: true }),
     ...(origin && {
       backups: {
         timeline: origin.backup.timeline,
@@ -40,6 +49,15 @@ export function describeReplaced({ hosts, backup }: Course, pick: HostsPick | nu
       },
     }),
   };
+}
+
+/** Servers that have lost their disks may have founded an empty cluster with the old ids. */
+function continuesBackup({ backup }: Course, ids: readonly string[], lastIndex: number): boolean {
+  if (backup?.snapshot == null) return false;
+  const { timelines = [], refusal = null } = backup.fetched?.origin.catalog ?? {};
+  const isRefused = refusal !== null && mayBeRefused(refusal, { clusterId: null, members: [...ids] });
+  const isKnown = (backup.kin ?? serversOf(backup.snapshot)).some((id) => ids.includes(id));
+  return isKnown && !isRefused && lastIndex >= (timelines[0]?.end.index ?? backup.snapshot.index ?? 0);
 }
 
 /** It is called when the old servers are stopped and the new data is in place. A copy beside its original gets no record. */
@@ -64,6 +82,7 @@ export async function recordRebuild(rebuild: Rebuild, course: Course, options: R
         index: former.lastIndex,
         revision: rebuild.from.revision ?? null,
       },
+      hasStarted: true,
       leavesEntries: isBehind || (isRestore && backups?.isNewest !== true),
     },
     { servers, repo: options.repo, warn: options.onWarning },
@@ -76,6 +95,12 @@ export async function recordUndo(journal: RunJournal, servers: readonly HostServ
   const [first] = rebuilds;
   if (first === undefined || journal.all('starting').length === 0) return;
   const { ids, index } = first.replaced ?? { ids: first.former.ids, index: first.former.lastIndex };
+  const repo = journal.all('confirmed').findLast((line) => line.repo !== undefined)?.repo;
+  // A record would make that cluster's snapshots the newest, and a prune would then remove the real ones.
+  if ('restored' in first.from && (first.replaced === undefined || first.replaced.isForeign)) {
+    if (repo !== undefined && ids.length > 0) warn?.(NOT_FOLLOWED);
+    return;
+  }
   await publish(
     {
       id: `${first.changeId}-undone`,
@@ -84,7 +109,7 @@ export async function recordUndo(journal: RunJournal, servers: readonly HostServ
       to: { members: [...ids], index, revision: null },
       leavesEntries: true,
     },
-    { servers, repo: journal.all('confirmed').findLast(({ repo }) => repo !== undefined)?.repo, warn },
+    { servers, repo, warn },
   );
 }
 

@@ -68,11 +68,18 @@ export function mayBeRefused(refusal: Refusal, own: Pick<Identity, 'clusterId' |
 }
 
 /** The members of every cluster that the repository holds or that comes from one of those, and the records that say so. */
-export function traceDescents({ contents, backups }: Catalog, descents: readonly Descent[]) {
+export function traceDescents({ contents, backups, refusal }: Catalog, descents: readonly Descent[]) {
   const members = new Set([...backups.flatMap(({ record }) => record.members), contents.shipped?.member ?? []].flat());
   const traced = new Set<Descent>();
+  // A recovery keeps the data of its source, which may be the refused cluster with the ids of the backups.
+  const isOfRefused = ({ kind, from }: Descent): boolean =>
+    kind === 'recovery' &&
+    refusal !== null &&
+    from.index < refusal.index &&
+    mayBeRefused(refusal, { clusterId: null, members: from.members });
   const isNext = (descent: Descent): boolean =>
     !traced.has(descent) &&
+    !isOfRefused(descent) &&
     contents.records.every(({ product }) => product === descent.product) &&
     descent.from.members.some((id) => members.has(id));
   for (let next = descents.find(isNext); next !== undefined; next = descents.find(isNext)) {
@@ -93,6 +100,15 @@ export function listSettled({ contents }: Catalog): Set<string> {
 export function listOpenDescents(catalog: Catalog, descents: readonly Descent[]): Descent[] {
   const settled = listSettled(catalog);
   return traceDescents(catalog, descents).descents.filter(({ id }) => !settled.has(id));
+}
+
+/** The last rewind of the cluster itself that no snapshot has followed, and that was not undone. */
+export function findOpenRewind(catalog: Catalog, descents: readonly Descent[]): Descent | undefined {
+  const isUndone = ({ id }: Descent): boolean => descents.some((other) => other.id === `${id}-undone`);
+  return listOpenDescents(catalog, descents)
+    .filter((each) => each.kind === 'rewind' && each.hasStarted === true && !isUndone(each))
+    .toSorted((a, b) => a.id.localeCompare(b.id))
+    .at(-1);
 }
 
 /** The open records that name a member of this cluster. */

@@ -1,5 +1,6 @@
 // Decides what `snapshot prune` keeps.
 import { RefusedError } from '../../../errors.ts';
+import { type ClockDoubt, widenTime } from '../../../operations/replay/clock-doubt.ts';
 import { type Expired, withoutSuffix } from '../record.ts';
 import { isSuperseded, isUndecided } from './findings.ts';
 import { findNewest } from './target.ts';
@@ -10,6 +11,8 @@ export interface Retention {
   readonly keep: number | undefined;
   /** Every moment in this period stays restorable. */
   readonly keepWithinMs: number | undefined;
+  /** How far this machine's clock is known to be ahead of the servers'. */
+  readonly leadMs?: number;
   /** Also removes what cannot be explained, unless it is newer than the newest state that can be restored. */
   readonly removesUnexplained?: boolean | undefined;
 }
@@ -34,19 +37,34 @@ export function planPrune(
   retention: Retention,
   { damaged, isShipping }: { damaged: ReadonlySet<string>; isShipping: boolean },
 ): PrunePlan {
-  const { keep = 0, keepWithinMs, removesUnexplained = false } = retention;
+  const { keep = 0, keepWithinMs, leadMs = 0, removesUnexplained = false } = retention;
   const selection = new Selection(catalog, damaged, removesUnexplained);
   const newest = selection.findNewestIntact();
 
   // A snapshot is listed with the first reason for which it is kept.
   selection.keepCount(keep);
-  if (keepWithinMs !== undefined) selection.keepSince(catalog.nowMs - keepWithinMs);
+  if (keepWithinMs !== undefined)
+    selection.keepSince(catalog.nowMs - Math.max(leadMs, findLead(catalog)) - keepWithinMs);
   selection.keepFrom(newest);
   if (isShipping) selection.keepShipperBase();
   if (!removesUnexplained) selection.keepUnexplained();
 
   const { kept, trusted } = selection;
   return { kept, trusted, expired: listExpired(catalog, kept, newest, removesUnexplained) };
+}
+
+/** How far the clock that has dated the last backups was ahead of the servers'. It is usually the one that prunes. */
+function findLead({ backups: [newest], contents: { shipped } }: Catalog): number {
+  return Math.max(0, newest?.record.clockAheadMs ?? 0, shipped?.clockAheadMs ?? 0);
+}
+
+/** The latest time that a date can mean. A doubt without a limit is left out, because it would keep its backups for ever. */
+function latest(doubts: readonly ClockDoubt[] = [], index: number, atMs: number): number {
+  return widenTime(
+    doubts.filter(({ laterMs }) => laterMs < Infinity),
+    index,
+    atMs,
+  ).highMs;
 }
 
 /** The snapshots that stay. Each rule only adds to them. */
@@ -81,16 +99,21 @@ class Selection {
 
   keepSince(sinceMs: number): void {
     const { backups, timelines, nowMs } = this.catalog;
-    const isInPeriod = ({ fromMs }: Backup): boolean => fromMs >= sinceMs && !isFuture(fromMs, nowMs);
+    const isInPeriod = ({ doubts, record, fromMs }: Backup): boolean =>
+      latest(doubts, record.index, fromMs) >= sinceMs && !isFuture(fromMs, nowMs);
     // A snapshot that follows one of this period is of this period too, whatever its own clock said.
     const following = this.placed.slice(0, this.placed.findLastIndex(isInPeriod) + 1);
     for (const backup of [...following, ...backups.filter(isInPeriod)]) this.keep(backup, 'age');
 
     // The beginning of the period is restored from the last snapshot before it.
-    const logs = timelines.flatMap(({ histories }) => histories).filter(({ end }) => end.atMs >= sinceMs);
+    const logs = timelines
+      .flatMap(({ histories }) => histories)
+      .filter(({ doubts, end }) => latest(doubts, end.index, end.atMs) >= sinceMs);
     for (const { number } of timelines) {
-      const earlier = this.placed.filter(({ timeline, fromMs }) => timeline === number && fromMs < sinceMs);
-      const reaching = earlier.filter(({ lastMs }) => lastMs >= sinceMs);
+      const earlier = this.placed.filter(
+        ({ timeline, doubts, record, fromMs }) => timeline === number && latest(doubts, record.index, fromMs) < sinceMs,
+      );
+      const reaching = earlier.filter(({ doubts, lastIndex, lastMs }) => latest(doubts, lastIndex, lastMs) >= sinceMs);
       this.keepFirst(1, reaching, 'age');
       for (const log of logs) {
         const bases = earlier.filter(({ history }) => history === log.history);

@@ -311,8 +311,10 @@ export class Protector {
     return { outcome: 'done', detail: `stored at entry ${index}` };
   }
 
+  /** The repository learns of a clock that has jumped ahead only with the next proof. */
   private async prune(retention: Retention): Promise<TaskResult> {
-    const { result, warning } = await runPrune(this.store, retention);
+    const leadMs = Math.max(0, this.follower.shipper.clock.read().aheadMs);
+    const { result, warning } = await runPrune(this.store, { ...retention, leadMs });
     this.report('versions', warning && { message: warning.message, hint: warning.fix });
     return result;
   }

@@ -194,7 +194,8 @@ export class Shipper {
     // A history is found by its lasting objects, so its first segment is one of them.
     const object = `${cursor.isSnapshot === true ? name : toRecentName(name)}.gz${base.recipients.length === 0 ? '' : '.age'}`;
     // The doubt comes first, so that no interruption leaves a wrong time without it.
-    const clockNotes = await noteClock(this.store, history, noted, { from: first, aheadMs });
+    const note = { from: first, aheadMs };
+    const clockNotes = this.clock.isCompared ? await noteClock(this.store, history, noted, note) : noted;
     this.apply({ type: 'clock-noted', clockNotes });
     await this.store.put(object, [stored]);
     if (base.recipients.length > 0) this.plain.add(object, packed);

@@ -42,6 +42,18 @@ describe('the prune of a described repository', () => {
     assert.deepEqual([prune(catalog).kept, prune(catalog).trusted], ['300 newest-restore', [300]]);
   });
 
+  it('removes nothing of its period because a clock was wrong', () => {
+    const MINUTE = 60_000;
+    const keptSince = (sinceMinute: number, records: SnapshotRecord[], more = {}) =>
+      prune(catalogOf(records), { sinceMinute, ...more }).kept;
+    assert.equal(keptSince(15, [first, second, third]), '300 age, 200 age');
+    const jumped = saved(400, NOW, { clockAheadMs: 960 * MINUTE });
+    assert.equal(keptSince(975, [first, second, third, jumped]), '400 age, 300 age, 200 age');
+    assert.equal(keptSince(975, [first, second, third], { leadMs: 960 * MINUTE }), '300 age, 200 age');
+    const behind = saved(200, 12, { clockAheadMs: -8 * MINUTE });
+    assert.equal(keptSince(15, [first, behind, third]), '300 age, 200 age');
+  });
+
   it('counts no snapshot that is damaged, cut, missing or unplaced', () => {
     const keepOne = (...stated: Parameters<typeof catalogOf>) => prune(catalogOf(...stated), { keep: 1 }).kept;
     const { kept, trusted } = prune(catalogOf([first, second, third]), { keep: 1, damaged: [third] });
