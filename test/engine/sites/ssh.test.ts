@@ -151,7 +151,7 @@ describe('real ssh through a stand-in for a tunnel', () => {
       const [input, output] = [new PassThrough(), new PassThrough()];
       host.run('echo held; cat', [], { ...AS_USER, input, output }).catch(() => undefined);
       await new Promise((resolve) => output.once('data', resolve));
-      host.guard?.('leave() { :; }');
+      host.guard?.('leave() { :; }', true);
     }
 
     async function assertEachRunsOnce(host: Host): Promise<void> {
