@@ -76,7 +76,7 @@ async function doctor(
     connection: { profile: 'prod' },
     execute: null,
     overrides: [],
-    readRecords: async () => ({ found: { member: record, upgrade } }) as never,
+    readRecords: async () => ({ found: { member: record, upgrade }, places: [] }) as never,
   });
   const { screen, findings = [], data } = doctorAnswer(buildReport(kind, seen, found, false), found.next, false);
   const errors = findings.filter(({ severity }) => severity === 'error').map(({ rule }) => rule);
