@@ -7,7 +7,6 @@ export function lookingCommands(places: string[]): string[][] {
     ['inspect', 'membership', first, '--history'],
     ['inspect', 'timeline', ...places],
     ['inspect', 'fsck', ...places],
-    ['inspect', 'fsck', ...places],
     ['recover', 'pick', '--explain', ...places],
     ...(places.length > 1 ? [['recover', 'compare', ...places]] : []),
     ['snapshot', 'list', first],
