@@ -3,7 +3,7 @@ import { RefusedError, UsageError } from '../../errors.ts';
 import { removeLeftKeys, runName } from '../../operations/change/claim.ts';
 import { whileLocked } from '../../operations/change/connected-cluster.ts';
 import type { Records } from '../../operations/change/records.ts';
-import { withPresentMembers } from './absent-members.ts';
+import { withAddedMembers } from './absent-members.ts';
 import type { UpgradeRequest } from './carry-out.ts';
 import type { ChoiceOptions } from './choose-upgrade.ts';
 import {
@@ -40,7 +40,7 @@ export async function chooseRollBack(
   const { opened, list, records } = seen;
   const begun = await findRollBack(found, records);
   const earlier = begun === null ? readEvents(found, records) : [];
-  const upgrade = withPresentMembers(found.plan, list, earlier, records);
+  const upgrade = withAddedMembers(found.plan, list, earlier, records);
   const base = begun ?? withoutFile(planRollBack(upgrade, list, earlier, opened.hosts !== null), found.begunWith);
   const { hookRestart, hookPrepare } = found.plan;
   const due = withTurns(withLateStarters(base.plan, list), { hookRestart, hookPrepare });

@@ -40,13 +40,25 @@ export function withPresentMembers(
     !joinsByItself || withRecordedRemoval(list, id, found.member ?? null).removedIds.includes(id);
   const isBeingRebuilt = (id: string) => events.some(({ event, member }) => event === 'set-aside' && member === id);
   const gone = plan.members.filter(
-    (each) => memberOf(list, each.id) === undefined && (isRemoved(each) || isReplaced(each)) && !isBeingRebuilt(each.id),
+    (each) =>
+      memberOf(list, each.id) === undefined && (isRemoved(each) || isReplaced(each)) && !isBeingRebuilt(each.id),
   );
   const kept = plan.members
     .filter((member) => !gone.includes(member))
     .map((member) => ({ ...member, role: joinsByItself ? member.role : (memberOf(list, member.id) ?? member).role }));
-  const removed = gone.filter((each) => !isReplaced(each)).map(({ id, name }): Absent => ({ id, name, reason: 'removed' }));
+  const removed = gone
+    .filter((each) => !isReplaced(each))
+    .map(({ id, name }): Absent => ({ id, name, reason: 'removed' }));
   return { ...plan, members: [...kept, ...added], ...(isRollBack && { absent: [...earlier, ...removed] }) };
+}
+
+/** Adds the members that an upgrade has taken in at new addresses. Those that have left stay, so that its rollback names them. */
+export function withAddedMembers(...given: Parameters<typeof withPresentMembers>): UpgradePlan {
+  const [plan] = given;
+  const added = withPresentMembers(...given).members.filter(
+    ({ id, address }) => !plan.members.some((each) => each.id === id || each.address === address),
+  );
+  return { ...plan, members: [...plan.members, ...added] };
 }
 
 /**

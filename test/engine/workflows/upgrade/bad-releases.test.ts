@@ -4,6 +4,7 @@ import type { LiveMember, MemberList } from '../../../../src/engine/live/member-
 import { formatCommand } from '../../../../src/engine/model/command.ts';
 import {
   describeAbsent,
+  withAddedMembers,
   withoutDownMembers,
   withPresentMembers,
 } from '../../../../src/engine/workflows/upgrade/absent-members.ts';
@@ -247,6 +248,13 @@ describe('an upgrade whose members change', () => {
     const n4 = member('n4', { version: OLD });
     assert.deepEqual(idsOf(follow('etcd', [n1, n2, n4])), ['n1', 'n2', 'n4']);
     assert.equal(findMissingMember(listOf([n1, n2]), follow('consul', [n1, n2])), 'n3 is not a member now');
+  });
+
+  it('gives its rollback a member that it has taken in, also if that is down, and one that has left', () => {
+    const list = listOf([n1, n2, member('n4', DOWN)]);
+    const events = [...begun, ...stamped({ event: 'restart', member: 'n4' })];
+    const back = planRollBack(withAddedMembers(upgrade('etcd'), list, events, { found: {} }), list, events, true);
+    assert.deepEqual([idsOf(back), back.only.includes('n4')], [['n1', 'n2', 'n3', 'n4'], true]);
   });
 
   it('is refused before it has begun, after its end, and if no member is left', () => {
