@@ -10,6 +10,7 @@ const SEEDS_FOR_A_FAULT = 2000;
 /** Seeds in which the tool has broken a promise. A change of the stand-ins may give them other stories. */
 const REGRESSIONS = [
   [695, 'a new plan follows an upgrade whose last member is on a host that is off'],
+  [872, 'a host fails while the lock is checked for the last time before a stop'],
   [2844, 'the kept host is stopped, and the disks hold three histories'],
   [4402, 'a new member is to be on a host that follows another cluster'],
   [4469, 'a replacement is repeated after the new member has got its vote'],

@@ -161,26 +161,37 @@ export class Gate {
   /** Makes one attempt. @throws {RefusedError} `margin-lost`. */
   async changeMembers(cluster: LiveCluster, change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
     await this.keeper.confirmLock(change.kind === 'remove');
-    if (change.kind !== 'remove')
+    if (change.kind !== 'remove') {
       await this.keeper.announce(`${change.kind} ${'name' in change ? change.name : change.id}`);
-    else {
-      const list = () => cluster.memberList({ timeoutMs: Math.min(LIST_MS, options.timeoutMs) });
-      const first = await list();
-      const isStale = this.noteLook();
-      await this.keeper.announce(`remove ${nameOf(first, change.id)}`);
+      await this.keeper.confirmLock(false);
+      return cluster.changeMembership(change, options);
+    }
+    const list = () => cluster.memberList({ timeoutMs: Math.min(LIST_MS, options.timeoutMs) });
+    const first = await list();
+    const isStale = this.noteLook();
+    await this.keeper.announce(`remove ${nameOf(first, change.id)}`);
+    await this.lookAndConfirm(async () => {
       const listed = isStale() ? await list() : first;
       const member = memberOf(listed, change.id);
-      if (listed.leader !== null && member?.role === 'voter') {
-        // The majority that a working voter leaves behind may rest on one that has just failed. A voter that is called
-        // down may work too, because a new leader has yet to hear from it.
-        const refusal = member.healthy
-          ? refuseRemoval(await confirmOthers(cluster, listed, [member]), member, this.keeper.listHooks())
-          : refuseRemoval(listed, member, []);
-        if (refusal !== null) throw refusal;
-      }
-    }
-    await this.keeper.confirmLock(false);
+      if (listed.leader === null || member?.role !== 'voter') return;
+      // The majority that a working voter leaves behind may rest on one that has just failed. A voter that is called
+      // down may work too, because a new leader has yet to hear from it.
+      const refusal = member.healthy
+        ? refuseRemoval(await confirmOthers(cluster, listed, [member]), member, this.keeper.listHooks())
+        : refuseRemoval(listed, member, []);
+      if (refusal !== null) throw refusal;
+    });
     return cluster.changeMembership(change, options);
+  }
+
+  /** The lock is checked last. If that is slow, a host may have just failed, so both are done once more. */
+  private async lookAndConfirm(look: () => Promise<unknown>): Promise<void> {
+    await look();
+    const isStale = this.noteLook();
+    await this.keeper.confirmLock(false);
+    if (!isStale()) return;
+    await look();
+    await this.keeper.confirmLock(false);
   }
 
   private async begin(step: string, hook?: Parameters<GateKeeper['announce']>[1]): Promise<void> {
@@ -199,8 +210,7 @@ export class Gate {
     return {
       stop: async ({ onKill, hook } = {}) => {
         await this.begin(`stop ${name}${reason}`, hook && { ...hook, name });
-        await lookAgain();
-        await this.keeper.confirmLock(false);
+        await this.lookAndConfirm(lookAgain);
         await service?.stop(onKill);
       },
       // The time of a kill is measured, so it is not held up by the record.
@@ -210,8 +220,7 @@ export class Gate {
       },
       restart: async (hook) => {
         await this.begin(`restart ${name}`, { ...hook, name });
-        await lookAgain();
-        await this.keeper.confirmLock(false);
+        await this.lookAndConfirm(lookAgain);
         await service?.restart?.();
       },
     };
