@@ -76,6 +76,20 @@ describe('the gate', () => {
     assert.deepEqual(log, []);
   });
 
+  it('looks again if the last check of the lock was slow', async () => {
+    for (const step of [() => gate.stop(stopOf('n2')), () => remove('n2')]) {
+      given(...voters(3));
+      log.length = 0;
+      keeper.confirmLock = async () => {
+        if (log.length === 0) return;
+        cluster.list = listOf([member('n1'), member('n2'), down('n3')]);
+        await cluster.time.pause(5000);
+      };
+      await assert.rejects(step(), { rule: 'margin-lost' });
+      assert.equal(log.length, 1);
+    }
+  });
+
   it('judges servers that stop together as one step', async () => {
     given(...voters(5));
     await gate.admit([stopOf('n2'), stopOf('n3')]);
