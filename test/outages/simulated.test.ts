@@ -15,6 +15,7 @@ const REGRESSIONS = [
   [4402, 'a new member is to be on a host that follows another cluster'],
   [4469, 'a replacement is repeated after the new member has got its vote'],
   [6950, 'an old voter of Vault wins the node that joins the rebuilt cluster'],
+  [7348, 'a run is repeated with --keep for another host than the source that it has chosen'],
   [8430, 'a majority returns beside a disk that is half swapped'],
   [14549, 'a forced server is started by hand before its turn to be added'],
   [16462, 'a follower stays unhealthy while another host has to be added'],

@@ -5,7 +5,7 @@ import type { ChangeRecord, JournalLine } from '../../model/change-record.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { type Records, renamedSince } from './records.ts';
 
-const HOST_FIELDS = ['host', 'hosts', 'source', 'running', 'replace'];
+const HOST_FIELDS = ['host', 'hosts', 'source', 'running', 'keep', 'replace'];
 
 /**
  * Returns the journal in a record, with the hosts under the names by which this command calls them. Null if a line is

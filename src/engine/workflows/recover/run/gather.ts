@@ -32,7 +32,7 @@ export function gatherFacts(sources: Sources): CourseFacts {
     backup: describeBackup(sources),
     run: describeRun(sources.runCase.journal, sources),
     flags: {
-      keep: options.keep ?? null,
+      keep: followKeep(sources.runCase.journal, options.keep),
       replace: options.replace ?? [],
       selfAddress: options.selfAddress ?? null,
       overrides: listOverrides(sources.runCase.journal, options),
@@ -40,6 +40,11 @@ export function gatherFacts(sources: Sources): CourseFacts {
       salvage: options.salvage === true ? 'partial' : 'exact',
     },
   };
+}
+
+/** `--keep` names a cluster, whose best source may be another host. The same flag then means the cluster that was rebuilt. */
+function followKeep({ rebuild, binding }: RunJournal, keep: string | undefined): string | null {
+  return rebuild !== null && keep !== undefined && keep === binding?.keep ? rebuild.host : (keep ?? null);
 }
 
 function areContained(hosts: readonly Host[]): boolean {

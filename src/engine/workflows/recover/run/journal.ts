@@ -34,6 +34,8 @@ export type JournalEntry =
       readonly hints: ServerHints;
       /** The flags that named the hosts. Without them, `targets` were given to `--host`. */
       readonly names?: HostNames | undefined;
+      /** The host that was given to `--keep`. */
+      readonly keep?: string | undefined;
       /** The words that were given to `--replace`. */
       readonly replace?: readonly string[];
       /** What was given to `--snapshot`. The digest tells it from another one under the same name. */

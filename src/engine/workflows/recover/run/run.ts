@@ -353,6 +353,7 @@ class Run {
       targets: options.hosts.map(({ target }) => target),
       hints: options.hints,
       names: options.names,
+      keep: options.keep,
       replace: options.replace ?? [],
       snapshot: this.backup.snapshot && identifySnapshot(this.backup.snapshot),
       repo: options.repo,
