@@ -50,7 +50,7 @@ describe('recover report', function () {
     writeCase(path.join(work, 'case-8c6d8b45'), goodCase());
     const text = run('recover/report', work);
     assert.equal(text.code, 0, text.stderr);
-    assert.match(text.stdout, /^# RECOVERED: Recovery of the cluster from n1\n/);
+    assert.match(text.stdout, /^# RECOVERED: Recovery of the etcd cluster from n1\n/);
     // The transcript is a line longer with each command.
     const stable = (ran: Ran): string => ran.stdout.replace(/transcript\.ndjson, first.*/, '');
     assert.equal(stable(run('recover/report', work, '--format', 'md')), stable(text));
@@ -62,7 +62,7 @@ describe('recover report', function () {
     assert.match(html, /^<!doctype html>\n/);
     assert.equal(
       written.stdout,
-      `RECOVERED  Recovery of the cluster from n1  report in report.html  ${Math.round(html.length / 1000)} KB\n` +
+      `RECOVERED  Recovery of the etcd cluster from n1  report in report.html  ${Math.round(html.length / 1000)} KB\n` +
         `  sha256 ${crypto.createHash('sha256').update(html).digest('hex')}\n`,
     );
 
@@ -91,7 +91,7 @@ describe('recover report', function () {
     assert.equal(ran.code, 0, ran.stderr);
     assert.match(
       ran.stdout,
-      /^NOT RECOVERED {2}Recovery of the cluster from n1 .*\n {2}The plan has not been applied\.\n/,
+      /^NOT RECOVERED {2}Recovery of the etcd cluster from n1 .*\n {2}The plan has not been applied\.\n/,
     );
     assert.equal(ran.stderr, 'Next: raft-inspector recover status\n');
   });
@@ -125,7 +125,7 @@ describe('recover report', function () {
     }));
     writeCase(path.join(work, 'my case'), { plan: native, journal: [...journal, ...undone] });
     const back = run('recover/report', work, '--case', 'my case');
-    assert.match(back.stdout, /was applied and then undone/);
+    assert.match(back.stdout, /Then the recovery was undone/);
     assert.doesNotMatch(back.stdout, /before clients come back|The way back/);
     assert.equal(back.stderr, "Next: raft-inspector recover pick '/var/lib/my raft' --explain\n");
   });
@@ -150,7 +150,7 @@ describe('recover report', function () {
     );
     assert.match(
       data.page.statement[1] ?? '',
-      /^n1 was made a cluster of one in .*, after a verified backup \(plan [0-9a-f]{6}\)\. The cluster id stays the same\.$/,
+      /^The data on n1 was backed up\. The member on n1 was made a cluster of one\.$/,
     );
     const plan = data.page.artefacts.find((file) => file.name === 'plan.json');
     assert.equal(

@@ -4,8 +4,8 @@ import path from 'node:path';
 import { planText } from '../../src/engine/operations/install/plan/plan-file.ts';
 import type { ReportPage } from '../../src/engine/model/report-page.ts';
 import { readCase } from '../../src/engine/workflows/recover/report/read-case.ts';
-import { incidentFromCommands } from '../../src/engine/workflows/recover/report/from-commands.ts';
-import { buildPage } from '../../src/engine/workflows/recover/report/page.ts';
+import { readSingleSteps } from '../../src/engine/workflows/recover/report/single-steps.ts';
+import { buildRunPage } from '../../src/engine/workflows/recover/report/page.ts';
 import { renderHtml } from '../../src/engine/report/html.ts';
 import { Chromium, chromiumMissing, type Look, pdfPages } from '../helpers/chromium.ts';
 import { colours, readPng } from '../helpers/png-pixels.ts';
@@ -33,7 +33,7 @@ describe('report: as a browser shows it', function () {
     const kase = goodCase();
     const plan = writeCase(path.join(work, 'case'), kase);
     const planFiles = await readCase(path.join(work, 'case'), plan, kase.plan, planText(kase.plan));
-    const recovery = buildPage(incidentFromCommands(planFiles), '0.1.0');
+    const recovery = await buildRunPage(readSingleSteps(planFiles), '0.1.0', planFiles);
     const pages: Record<string, ReportPage> = {
       drill: samplePage('drill'),
       real: samplePage('drill-real'),

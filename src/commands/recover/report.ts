@@ -14,9 +14,9 @@ import {
   readPlanText,
   refuseSeveralCases,
 } from '../../engine/operations/install/case/case-files.ts';
-import { incidentFromCommands } from '../../engine/workflows/recover/report/from-commands.ts';
-import { findMilestones, wasUndone } from '../../engine/workflows/recover/report/milestones.ts';
-import { buildPage, buildRunPage } from '../../engine/workflows/recover/report/page.ts';
+import { buildRunPage } from '../../engine/workflows/recover/report/page.ts';
+import { readSingleSteps } from '../../engine/workflows/recover/report/single-steps.ts';
+import { isDone } from '../../engine/workflows/recover/report/statement.ts';
 import { type PlanFiles, readCase, hasMadePlan, RUN_FILE } from '../../engine/workflows/recover/report/read-case.ts';
 import { readLatestReport } from '../../engine/workflows/recover/run/report.ts';
 import type { RunReport } from '../../engine/model/run-report.ts';
@@ -104,8 +104,8 @@ The HTML report is a single printable file without scripts.`;
     const own = readLatestReport(caseDir);
     if (own !== null && hasMadePlan(own, file)) return { page: await buildRunPage(own, version), next: [] };
     const files = await readCase(caseDir, file, plan, readPlanText(file));
-    const page = buildPage(incidentFromCommands(files, formatCommand(undoCommand(plan, name))), version);
-    return { page, next: await nextFor(page, files, name) };
+    const steps = readSingleSteps(files, formatCommand(undoCommand(plan, name)));
+    return { page: await buildRunPage(steps, version, files), next: await nextFor(steps, files, name) };
   }
 }
 
@@ -130,13 +130,11 @@ function findRun(given: string | undefined): RunReport | null {
 }
 
 /** What stands between this case and a good report. */
-async function nextFor(page: ReportPage, files: PlanFiles, name: PlanName): Promise<Command[]> {
-  const { plan, caseDir } = files;
-  if (page.verdict === 'RECOVERED') return [];
-  const moments = findMilestones(files);
+async function nextFor(run: RunReport, { plan, caseDir }: PlanFiles, name: PlanName): Promise<Command[]> {
+  if (run.state === 'done') return [];
   // The result does not run any more: what is left to do is to choose again.
-  if (wasUndone(moments)) return pickAgain(lastDirectory(plan, caseDir) ?? plan.dataDir);
+  if (run.state === 'undone') return pickAgain(lastDirectory(plan, caseDir) ?? plan.dataDir);
   const verify = await verifyCommand(plan, name);
-  if (moments.appliedMs === null) return [planCommand('recover status', name)];
+  if (!isDone(run, 'apply')) return [planCommand('recover status', name)];
   return [verify ?? withFlags(planCommand('recover verify', name), { check: '<command>' })];
 }

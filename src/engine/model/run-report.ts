@@ -18,7 +18,7 @@ export interface HostRow {
   readonly member: string | null;
   readonly endpoint: string | null;
   /** Where its server expects the other members. Absent if that is not known. */
-  readonly peerAddress?: string;
+  readonly peerAddress?: string | undefined;
   readonly dataDir: string | null;
   readonly version: string | null;
   /** What was found there, in a few words. */

@@ -5,8 +5,8 @@ import path from 'node:path';
 import { planText } from '../../../src/engine/operations/install/plan/plan-file.ts';
 import type { ReportPage } from '../../../src/engine/model/report-page.ts';
 import { readCase } from '../../../src/engine/workflows/recover/report/read-case.ts';
-import { incidentFromCommands } from '../../../src/engine/workflows/recover/report/from-commands.ts';
-import { buildPage } from '../../../src/engine/workflows/recover/report/page.ts';
+import { readSingleSteps } from '../../../src/engine/workflows/recover/report/single-steps.ts';
+import { buildRunPage } from '../../../src/engine/workflows/recover/report/page.ts';
 import { renderHtml } from '../../../src/engine/report/html.ts';
 import { goodCase, type SampleCase, samplePlan, writeCase } from '../../helpers/sample-case.ts';
 import { treeFingerprint } from '../../helpers/tree-fingerprint.ts';
@@ -21,26 +21,23 @@ describe('report: the page of a recovery', () => {
     const file = writeCase(directory, sample);
     disturb(directory);
     const files = await readCase(directory, file, sample.plan, planText(sample.plan));
-    return buildPage(incidentFromCommands(files), '0.1.0');
+    return buildRunPage(readSingleSteps(files), '0.1.0', files);
   }
 
   it('a recovery that was verified', async () => {
     const report = await page(goodCase());
-    assert.deepEqual([report.verdict, report.id, report.failure], ['RECOVERED', '5c2e91', null]);
+    assert.deepEqual([report.verdict, report.failure], ['RECOVERED', null]);
     assert.deepEqual(
       report.tiles.map(({ name, measured }) => `${name} ${measured}`),
-      ['Recovery time (RTO) 5 min 1 s', 'Back to full strength –', 'Data loss (RPO) unknown', 'Healthy voters 1 of 3'],
+      ['Recovery time (RTO) 5 min 1 s', 'Back to full strength –', 'Data loss (RPO) possible', 'Healthy voters 1 of 3'],
     );
     assert.deepEqual(report.statement, [
-      'n2 and n3 were lost permanently, which stopped the cluster. It was rebuilt from n1.',
-      'n1 was made a cluster of one in 2.0 s, after a verified backup (plan 5c2e91). The cluster id stays the same.',
-      'Loss unknown (best effort): 1-554 is safe; what n2 and n3 agreed on beyond that cannot be known. ' +
-        'The running cluster passed 1 of 2 checks; 1 could not be made. The rehearsal on a copy passed.',
-      'Entry 556 and later entries may have existed only on the 2 voters whose disks were not read. If so, those writes are lost. ' +
-        '' +
-        'Entry 555 may or may not have been confirmed to a client, and was kept. ' +
-        'These checks could not be made: state hash. No restore from a backup was tried. ' +
-        'Application owners still have to check their own data.',
+      'n2 and n3 were lost permanently, which stopped the cluster.',
+      'The data on n1 was backed up. The member on n1 was made a cluster of one.',
+      'Before the change, a real server started on a recovered copy of the data. ' +
+        'The recovered member passed 1 of 2 checks; 1 could not be made. At the end, 1 of 3 voters was healthy.',
+      'These checks could not be made: state hash. No restore from a backup was tried. ' +
+        'No member was crashed or restarted as a test. Application owners still have to check their own data.',
       'The cluster was last seen with 1 healthy voter, so one more failure stops it. ' +
         'Add members one at a time, up to 3, then run recover verify again to record it. Never start n2 with the old data. ' +
         'The way back: raft-inspector recover undo 5c2e91, until etcd has taken new writes.',
@@ -48,11 +45,15 @@ describe('report: the page of a recovery', () => {
     assert.deepEqual(
       report.timeline?.phases.map(({ name, fromMs, toMs }) => [name, fromMs, toMs]),
       [
-        ['survey and plan', 0, 60_000],
-        ['review', 60_000, 240_000],
+        ['plan', 0, 60_000],
+        ['backup', 240_000, 240_000],
         ['apply', 240_000, 242_000],
-        ['start and verify', 242_000, 300_800],
+        ['verify', 242_000, 300_800],
       ],
+    );
+    assert.match(
+      report.measures?.[1]?.value ?? '',
+      /may be lost.* 1-554 is safe; what n2 and n3 agreed on beyond that cannot be known\./,
     );
     assert.deepEqual(
       report.steps.map((step) => [step.n, step.atMs, step.by, step.exit]),
@@ -91,7 +92,7 @@ describe('report: the page of a recovery', () => {
     });
     assert.deepEqual(
       report.tiles.map(({ measured }) => measured),
-      ['5 min 1 s', '10 min 0 s', 'unknown', '3 of 3'],
+      ['5 min 1 s', '10 min 0 s', 'possible', '3 of 3'],
     );
     assert.match(report.measures?.[1]?.value ?? '', /Writes made after 2026-03-14 02:11:00 UTC are not on n1/);
     assert.doesNotMatch(report.statement[4] ?? '', /Add members/);
@@ -101,9 +102,9 @@ describe('report: the page of a recovery', () => {
     );
     assert.deepEqual(
       report.hosts?.map(({ member, role }) => `${member} ${role}`),
-      ['n1 source of the recovery', 'n2 joined as a voter', 'n3 not seen as a voter since', 'n4 joined as a voter'],
+      ['n1 source of the recovery', 'n2 join as a new member', 'n3 left out', 'n4 join as a new member'],
     );
-    assert.equal(report.timeline?.phases.at(-1)?.name, 'add members');
+    assert.equal(report.timeline?.phases.at(-1)?.name, 'join');
   });
 
   it('digests are those of the files; of the two that grow, of their first bytes', async () => {
@@ -219,18 +220,20 @@ describe('report: the page of a recovery', () => {
       },
     });
     assert.deepEqual([checked.verdict, checked.failure], ['RECOVERED', null]);
-    assert.match(checked.statement[2] ?? '', /The running cluster passed 1 of 1 checks\./);
+    assert.match(checked.statement[2] ?? '', /The recovered member passed 1 of 1 checks\./);
   });
 
   it('after an undo there is nothing to verify, to fence or to take back', async () => {
     const report = await page({ plan, transcript, journal: [...journal, ...undo], rehearsal, verification });
     assert.deepEqual(report.statement, [
-      'n2 and n3 were lost permanently, which stopped the cluster. n1 was chosen to rebuild it from.',
-      'Plan 5c2e91 was applied and then undone: the original files are back in place.',
-      'The restored files are identical to the backup (SHA-256). The rehearsal on a copy passed.',
-      'Writes that clients made between apply and undo are not in these files: recover undo kept them apart.',
-      'The cluster still has no majority. Start whichever of n1, n2 and n3 can run again, ' +
-        'or find more disks and run recover pick again.',
+      'n2 and n3 were lost permanently, which stopped the cluster.',
+      'The data on n1 was backed up. The member on n1 was made a cluster of one. ' +
+        'Then the recovery was undone, which put the earlier data and settings back.',
+      'Before the change, a real server started on a recovered copy of the data.',
+      'These checks could not be made: state hash. ' +
+        'No restore from a backup was tried. No member was crashed or restarted as a test. ' +
+        'Application owners still have to check their own data.',
+      'The cluster still has no majority. Start its other voters, or find more disks and run recover pick again.',
     ]);
     assert.deepEqual([report.followUps, report.checks.filter((line) => line.name.startsWith('verify'))], [[], []]);
     assert.deepEqual(
@@ -242,9 +245,10 @@ describe('report: the page of a recovery', () => {
   it('the way back is the one that was handed over', async () => {
     const file = writeCase(directory, goodCase());
     const files = await readCase(directory, file, plan, planText(plan));
-    const report = buildPage(
-      incidentFromCommands(files, "raft-inspector recover undo 5c2e91 --case 'my case'"),
+    const report = await buildRunPage(
+      readSingleSteps(files, "raft-inspector recover undo 5c2e91 --case 'my case'"),
       '0.1.0',
+      files,
     );
     assert.match(report.statement[4] ?? '', /The way back: raft-inspector recover undo 5c2e91 --case 'my case', until/);
   });

@@ -28,7 +28,7 @@ describe('report: the page of recover run', () => {
     assert.deepEqual(figures, ['12 s', '30 s', 'possible', '3 of 3']);
     assert.match(
       says['Recovery time (RTO)'] ?? '',
-      /served again at 2026-03-14 02:20:12 UTC.*The outage began earlier/,
+      /seen to serve again at 2026-03-14 02:20:12 UTC.*The outage began earlier/,
     );
     assert.match(says['Data loss (RPO)'] ?? '', /may be lost.*after 2026-03-14 02:11:09 UTC/);
     assert.match(says['What was done'] ?? '', /cp-2 and cp-3 joined the cluster/);

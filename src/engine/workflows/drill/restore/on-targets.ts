@@ -17,7 +17,7 @@ import { markCopy } from '../../../sites/data/drill-copy.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { untilAborted } from '../../../system/wait.ts';
-import { listRunEvents } from '../../recover/report/from-run.ts';
+import { listRunEvents } from '../../recover/report/statement.ts';
 import type { PreparedRun } from '../../recover/run/run.ts';
 import { RestoreAttempt, type RestoreResult } from './attempt.ts';
 import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy, stopOwnCopy } from './clean-up.ts';

@@ -4,7 +4,7 @@ import type { ReportPage } from '../../../model/report-page.ts';
 import type { RunEvent, RunReport } from '../../../model/run-report.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { buildRunPage } from '../../recover/report/page.ts';
-import { listRunEvents } from '../../recover/report/from-run.ts';
+import { listRunEvents } from '../../recover/report/statement.ts';
 import { numbersWrites } from '../engines.ts';
 import { audit } from '../finish.ts';
 import type { ScenarioResult } from '../scenario.ts';

@@ -1,65 +1,101 @@
+// The one reader that makes the report of a recovery.
 import path from 'node:path';
-import type { DrillStep } from '../../../model/drill-record.ts';
 import { showDuration, showTime } from '../../../model/measure-words.ts';
-import type { LossVerdict } from '../../../model/pick-report.ts';
-import type { KeyFact, ReportPage, ReportTile } from '../../../model/report-page.ts';
-import type { RestoredBackup, RunReport } from '../../../model/run-report.ts';
+import type { ReportPage, ReportTile } from '../../../model/report-page.ts';
+import type { HostAction, RunReport } from '../../../model/run-report.ts';
+import { hideSecretsIn } from '../../../model/secrets.ts';
 import { AGE_BOUNDS, describeSnapshot, describeState, findAgeMs } from '../../../report/backup-words.ts';
 import { renderHtml } from '../../../report/html.ts';
 import { listFacts, plainTile } from '../../../report/parts.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { incidentFromRun } from './from-run.ts';
-import type { Incident } from './incident.ts';
-import { describeDecision, listResultChecks } from './plan-details.ts';
-import { RUN_PAGE } from './read-case.ts';
+import { describeDecision, listFollowUps, listProvenance, listResultChecks } from './plan-details.ts';
+import { hashArtefacts, type PlanFiles, readPlanOfRun, RUN_PAGE } from './read-case.ts';
+import {
+  hasCountedVoters,
+  isDone,
+  judge,
+  listRunEvents,
+  type ReportedRun,
+  sentence,
+  summarise,
+  titleOf,
+  wasOutage,
+} from './statement.ts';
 import { buildTimeline } from './timeline.ts';
-import { TIME_WORDS } from './words.ts';
 
-const DAY_MS = 86_400_000;
+/** What was decided for a host. The list of steps shows whether it was carried out. */
+const ROLES: Readonly<Record<HostAction, string>> = {
+  keep: 'left running',
+  start: 'start on its own data',
+  recover: 'source of the recovery',
+  restore: 'restore the snapshot here',
+  rejoin: 'set its data aside, then join',
+  join: 'join as a new member',
+  missing: 'left out',
+};
 
-/** Explains why the time of a recovery is shorter than its outage. */
-const OUTAGE_BEGAN_EARLIER =
-  'The outage began earlier, at a time that this tool did not observe. ' +
-  'Add that time before you compare with your recovery time objective (RTO).';
-
-/** @param tool The version that writes the report. */
-export function buildPage(incident: Incident, tool?: string): ReportPage {
-  const { summary, planFiles, events, restored } = incident;
+/**
+ * @param tool The version that writes the report.
+ * @param planFiles By default, those of the plan that the run has made, if the case has them.
+ */
+export async function buildRunPage(given: ReportedRun, tool?: string, planFiles?: PlanFiles): Promise<ReportPage> {
+  const problems: string[] = [];
+  const files = planFiles ?? (await readPlanOfRun(given, problems));
+  const artefacts = files?.artefacts ?? (await hashArtefacts(given.caseDir, null, problems));
+  const restored = given.state !== 'undone' && isDone(given, 'restore') ? given.restored : undefined;
+  const run = hideSecretsIn({ ...given, restored }) as ReportedRun;
+  const isByHand = run.byHand !== undefined;
+  const commands = isByHand ? (files?.transcript ?? []) : [];
+  const loss = describeLoss(run, files);
   return {
     kind: 'recovery',
-    ...incident.heading,
-    tiles: [...buildTimeTiles(incident), buildLossTile(incident), buildVotersTile(incident)],
-    ...(restored && { keyFacts: listBackupFacts(restored) }),
-    statement: [summary.broke, summary.done, summary.proven, summary.notTested, summary.remains],
+    ...judge(run),
+    title: titleOf(run, files),
+    id: path.basename(path.resolve(run.caseDir)),
+    date: showTime(run.startedAt),
+    facts: listFacts({
+      product: run.fork ?? run.product,
+      cluster: run.clusterId,
+      [isByHand ? 'run by' : 'confirmed by']: run.operators.join(', ') || null,
+    }),
+    tiles: [...buildTimeTiles(run), loss.tile, buildVotersTile(run)],
+    ...(run.restored && {
+      keyFacts: [
+        { name: 'Backup', value: describeSnapshot(run.restored), sha256: run.restored.sha256 },
+        { name: 'Restored', value: `The state of ${describeState({ ...run.restored, ...run.restored.asOf })}` },
+      ],
+    }),
+    statement: summarise(run, files),
     measures: [
-      { name: RTO_TITLE, value: describeTimes(incident) },
-      { name: RPO_TITLE, value: describeLoss(incident) },
+      { name: RTO_TITLE, value: describeTimes(run) },
+      { name: RPO_TITLE, value: loss.text },
     ],
-    hosts: incident.hosts,
-    timeline: buildTimeline(incident),
-    ...(events && { events }),
+    hosts: run.hosts.map(({ host, member, endpoint: address, dataDir, version, found, action }) => {
+      return { host: isByHand ? null : host, member, address, dataDir, version, found, role: ROLES[action] };
+    }),
+    timeline: buildTimeline(run, commands),
+    ...(!isByHand && { events: listRunEvents(run.events) }),
     objectives: [],
-    decision: planFiles === null ? [] : describeDecision(planFiles.plan),
-    steps: listSteps(incident),
-    checks:
-      planFiles === null ? [...(restored?.checks ?? [])] : listResultChecks(planFiles, incident.state === 'undone'),
-    followUps: listFollowUps(incident),
+    decision: files === null ? [] : describeDecision(files.plan),
+    steps: commands.map(({ at, command, durationMs, exit }, n) => {
+      const atMs = Date.parse(at) - Date.parse(run.startedAt);
+      return { n: n + 1, command, atMs, durationMs, exit, by: 'hand', ok: exit === 0 };
+    }),
+    checks: files === null ? [...(run.restored?.checks ?? [])] : listResultChecks(files, run.state === 'undone'),
+    followUps: files === null || run.state === 'undone' ? [] : listFollowUps(run, files.plan),
     trend: null,
     provenance: [
-      ...listFacts({ 'report by': tool && `raft-inspector ${tool}` }),
-      ...incident.provenance,
-      ...incident.problems.map((value) => ({ name: 'left out', value })),
+      ...listFacts({ 'report by': tool && `raft-inspector ${tool}`, case: path.resolve(run.caseDir) }),
+      ...(files === null ? [] : listProvenance(files)),
+      { name: 'clock', value: "the operator's machine, in UTC, unless another clock is named" },
+      ...[...problems, ...(files?.problems ?? [])].map((value) => ({ name: 'left out', value })),
     ],
-    artefacts: incident.artefacts,
-    source: planFiles === null ? null : { name: 'Plan', text: planFiles.planText },
+    artefacts,
+    source: files === null ? null : { name: 'Plan', text: files.planText },
     controls: [],
   };
-}
-
-export async function buildRunPage(run: RunReport, tool?: string): Promise<ReportPage> {
-  return buildPage(await incidentFromRun(run), tool);
 }
 
 /**
@@ -72,132 +108,77 @@ export async function writeRunReport(report: RunReport, tool?: string): Promise<
   return file;
 }
 
-function listBackupFacts(restored: RestoredBackup): KeyFact[] {
-  return [
-    { name: 'Backup', value: describeSnapshot(restored), sha256: restored.sha256 },
-    { name: 'Restored', value: `The state of ${describeState({ ...restored, ...restored.asOf })}` },
-  ];
+const isInEffect = ({ state }: RunReport): boolean => state === 'done' || state === 'partial';
+
+function showElapsed({ startedAt }: RunReport, at: string): string {
+  return showDuration(Math.max(0, Date.parse(at) - Date.parse(startedAt)));
 }
 
-/** How old the restored state was when the recovery began, with the words that qualify it. Null if that is not known. */
-function findRestoredAge({ restored, beganMs }: Incident): { age: string; bound: string } | null {
-  const ageMs = restored === undefined ? null : findAgeMs(restored.asOf, beganMs);
-  return ageMs === null ? null : { age: showDuration(ageMs), bound: AGE_BOUNDS[restored?.asOf.bound ?? 'exact'] };
-}
-
-function showElapsed({ beganMs }: Incident, untilMs: number): string {
-  return showDuration(Math.max(0, untilMs - beganMs));
-}
-
-function buildTimeTiles(incident: Incident): ReportTile[] {
-  const { state, servingMs, fullStrengthMs } = incident;
-  const { since, notReached } = TIME_WORDS[incident.recordedBy].tile;
-  const after = (atMs: number | null): string =>
-    atMs === null || state !== 'begun' ? NOT_MEASURED : showElapsed(incident, atMs);
-  return [
-    incident.wasOutage
-      ? plainTile(RTO_TITLE, after(servingMs), null, since)
-      : plainTile(RTO_TITLE, 'none', null, 'a majority was serving'),
-    plainTile('Back to full strength', after(fullStrengthMs), null, fullStrengthMs === null ? notReached : since),
-  ];
-}
-
-/**
- * Only the disks of a majority of several voters prove something about the whole incident. A start, a replacement and
- * the recovery of an only voter compare what the hosts hold by then, which an earlier attempt may have cut short.
- */
-function coversWholeIncident({ planFiles }: Incident): boolean {
-  const voters = planFiles?.plan.cluster.members.filter(({ role }) => role === 'voter') ?? [];
-  return voters.length > 1;
-}
-
-function buildLossTile(incident: Incident): ReportTile {
-  const { state, loss } = incident;
-  const { verdict } = loss;
-  if (state !== 'begun') return plainTile(RPO_TITLE, NOT_MEASURED, null);
-  if (verdict === 'none' && !coversWholeIncident(incident))
-    return plainTile(RPO_TITLE, verdict, null, 'of the writes that the hosts held');
-  const restored = verdict === 'none' ? null : findRestoredAge(incident);
-  if (restored !== null)
-    return plainTile(
-      RPO_TITLE,
-      restored.age,
-      verdict === 'certain' ? false : null,
-      `${restored.bound}the age of the restored state`,
+function buildTimeTiles(run: RunReport): ReportTile[] {
+  const tile = (name: string, at: string | null): ReportTile =>
+    plainTile(
+      name,
+      at !== null && isInEffect(run) ? showElapsed(run, at) : NOT_MEASURED,
+      null,
+      'from the start of the recovery',
     );
-  const isKnown = verdict === 'none' || verdict === 'certain';
-  return plainTile(RPO_TITLE, verdict, isKnown ? verdict === 'none' : null, 'of acknowledged writes');
+  return [
+    wasOutage(run) ? tile(RTO_TITLE, run.servingAt) : plainTile(RTO_TITLE, 'none', null, 'a majority was serving'),
+    tile('Back to full strength', run.fullStrengthAt),
+  ];
 }
 
-function buildVotersTile({ recordedBy, state, voters }: Incident): ReportTile {
-  if (voters === null || state === 'undone') return plainTile('Healthy voters', NOT_MEASURED, null);
-  const isFull = voters.healthy >= voters.wanted;
-  // After single commands, the operator may have added members that the case knows nothing about.
-  const isKnown = isFull || recordedBy === 'run';
-  const note = TIME_WORDS[recordedBy].tile.counted;
-  return plainTile('Healthy voters', `${voters.healthy} of ${voters.wanted}`, isKnown ? isFull : null, note);
+function buildVotersTile(run: ReportedRun): ReportTile {
+  if (!hasCountedVoters(run) || run.state === 'undone') return plainTile('Healthy voters', NOT_MEASURED, null);
+  const { healthy, wanted } = run.voters;
+  // After single steps, the operator may have added members that the case knows nothing about.
+  const isFull = healthy >= wanted || (run.byHand === undefined ? false : null);
+  return plainTile('Healthy voters', `${healthy} of ${wanted}`, isFull, 'when last seen');
 }
 
-function describeTimes(incident: Incident): string {
-  const { wasOutage, beganMs, servingMs, fullStrengthMs } = incident;
-  const words = TIME_WORDS[incident.recordedBy].sentence;
-  const at = (atMs: number): string => `${showTime(atMs)}, after ${showElapsed(incident, atMs)}`;
-  const parts = [`${words.began} at ${showTime(beganMs)}.`];
-  if (!wasOutage) parts.push('A majority was serving then.');
-  else if (servingMs === null) parts.push('The cluster was not seen to serve again.');
-  else parts.push(`${words.serving} at ${at(servingMs)}.`);
-  if (fullStrengthMs !== null) parts.push(`${words.fullStrength} at ${at(fullStrengthMs)}.`);
-  if (wasOutage) parts.push(OUTAGE_BEGAN_EARLIER);
+function describeTimes(run: RunReport): string {
+  const { servingAt, fullStrengthAt } = run;
+  const when = (at: string): string => `${showTime(at)}, after ${showElapsed(run, at)}`;
+  const parts = [`The recovery began at ${showTime(run.startedAt)}.`];
+  if (!wasOutage(run)) parts.push('A majority was serving then.');
+  else if (servingAt === null) parts.push('The cluster was not seen to serve again.');
+  else parts.push(`The cluster was seen to serve again at ${when(servingAt)}.`);
+  if (fullStrengthAt !== null) parts.push(`It was seen with all its voters at ${when(fullStrengthAt)}.`);
+  if (wasOutage(run))
+    parts.push(
+      'The outage began earlier, at a time that this tool did not observe.',
+      'Add that time before you compare with your recovery time objective (RTO).',
+    );
   return parts.join(' ');
 }
 
-function describeLoss(incident: Incident): string {
-  const { state, loss } = incident;
-  if (state === 'undone') return loss.sentences.join(' ');
-  const restored = findRestoredAge(incident);
-  const age =
-    restored === null
-      ? []
-      : [
-          `The restored state was ${restored.bound}${restored.age} old when the recovery began. Any outage before that is included, so the lost writes may cover less.`,
-        ];
-  return [lossVerdictWords(loss.verdict, coversWholeIncident(incident)), ...age, ...loss.sentences].join(' ');
-}
-
-/** Opens the paragraph about the loss. */
-function lossVerdictWords(verdict: LossVerdict, isWhole: boolean): string {
-  if (verdict === 'none' && !isWhole)
-    return (
-      'The cluster keeps every write that its hosts held when this recovery began. ' +
-      'That does not show whether writes were lost earlier in the incident.'
+function describeLoss(run: RunReport, files: PlanFiles | null): { tile: ReportTile; text: string } {
+  const { state, loss, restored } = run;
+  const say = (measured: string, ok: boolean | null, note: string, ...sentences: string[]) => ({
+    tile: isInEffect(run) ? plainTile(RPO_TITLE, measured, ok, note) : plainTile(RPO_TITLE, NOT_MEASURED, null),
+    text: [...sentences, ...(state === 'undone' ? [] : loss.lines.map(sentence))].join(' '),
+  });
+  if (state === 'undone')
+    return say('', null, '', 'Writes made between the recovery and its undo are only in the data that was set aside.');
+  // Only the disks of a majority of several voters prove something about the whole incident. A start, a replacement and
+  // the recovery of an only voter compare what the hosts hold by then, which an earlier attempt may have cut short.
+  const isWhole = (files?.plan.cluster.members.filter(({ role }) => role === 'voter').length ?? 0) > 1;
+  const note = 'of acknowledged writes';
+  if (loss.verdict === 'none' && isWhole)
+    return say('none', true, note, 'No acknowledged write is lost, which meets any recovery point objective (RPO).');
+  if (loss.verdict === 'none')
+    return say(
+      'none',
+      null,
+      'of the writes that the hosts held',
+      'The cluster keeps every write that its hosts held when this recovery began.',
+      'That does not show whether writes were lost earlier in the incident.',
     );
-  if (verdict === 'none') return 'No acknowledged write is lost, which meets any recovery point objective (RPO).';
-  return `Acknowledged writes ${verdict === 'certain' ? 'are' : 'may be'} lost, which counts against your recovery point objective (RPO).`;
-}
-
-function listSteps({ commands, beganMs }: Incident): DrillStep[] {
-  return commands.map((line, at) => ({
-    n: at + 1,
-    command: line.command,
-    atMs: Date.parse(line.at) - beganMs,
-    durationMs: line.durationMs,
-    exit: line.exit,
-    by: 'hand',
-    ok: line.exit === 0,
-  }));
-}
-
-function listFollowUps({ state, tasks, planFiles }: Incident): ReportPage['followUps'] {
-  if (planFiles === null || state === 'undone') return [];
-  const { createdAt } = planFiles.plan;
-  return tasks.map(({ id, text, seenDoneMs }) => ({
-    id,
-    text,
-    owner: null,
-    openedAt: createdAt.slice(0, 10),
-    due: null,
-    state: seenDoneMs === null ? 'open' : 'closed',
-    ageDays: Math.max(0, Math.floor((Date.now() - Date.parse(createdAt)) / DAY_MS)),
-    fate: seenDoneMs === null ? 'to be confirmed by a person' : `seen ${showTime(seenDoneMs)}`,
-  }));
+  const ok = loss.verdict === 'certain' ? false : null;
+  const lost = `Acknowledged writes ${ok === false ? 'are' : 'may be'} lost, which counts against your recovery point objective (RPO).`;
+  const ageMs = restored === undefined ? null : findAgeMs(restored.asOf, Date.parse(run.startedAt));
+  if (restored === undefined || ageMs === null) return say(loss.verdict, ok, note, lost);
+  const [age, bound] = [showDuration(ageMs), AGE_BOUNDS[restored.asOf.bound]];
+  const old = `The restored state was ${bound}${age} old when the recovery began. Any outage before that is included, so the lost writes may cover less.`;
+  return say(age, ok, `${bound}the age of the restored state`, lost, old);
 }

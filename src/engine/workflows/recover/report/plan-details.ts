@@ -1,11 +1,14 @@
 // The parts of a report that only an incident with a plan has.
 import type { CheckLine } from '../../../model/check-line.ts';
 import { kubernetesSteps } from '../../../model/kubernetes.ts';
-import { showDuration } from '../../../model/measure-words.ts';
-import type { RecoveryPlan } from '../../../model/plan.ts';
-import type { Task } from './incident.ts';
-import { lastApply } from './milestones.ts';
+import { showDuration, showTime } from '../../../model/measure-words.ts';
+import { calledIn, type RecoveryPlan } from '../../../model/plan.ts';
+import type { ReportPage } from '../../../model/report-page.ts';
+import { listFacts } from '../../../report/parts.ts';
 import type { PlanFiles } from './read-case.ts';
+import { isDone, type ReportedRun } from './statement.ts';
+
+const DAY_MS = 86_400_000;
 
 /** The facts and decisions at the time of planning, as the screens show them. */
 export function describeDecision(plan: RecoveryPlan): string[] {
@@ -49,7 +52,7 @@ function doubtWords({ why, keepTo, inDoubt }: RecoveryPlan): string {
 
 /** The checks of the running result, the steps of the apply, and the checks of the rehearsal. */
 export function listResultChecks({ rehearsal, verification, events }: PlanFiles, isUndone: boolean): CheckLine[] {
-  const steps = lastApply(events)
+  const steps = events
     .filter((line) => line.event === 'done' || line.event === 'undo-done')
     .map((line): CheckLine => ({
       name: `${line.event === 'done' ? 'apply' : 'undo'}: ${line.step ?? ''}`,
@@ -78,7 +81,42 @@ function withPrefix(prefix: string, checks: readonly CheckLine[]): CheckLine[] {
   return checks.map((check) => ({ ...check, name: `${prefix}: ${check.name}` }));
 }
 
-export function listKubernetesTasks(plan: RecoveryPlan): Task[] {
-  const steps = plan.kubernetes === undefined ? [] : kubernetesSteps(plan.kubernetes);
-  return steps.map((text, at) => ({ id: `kubernetes-${at + 1}`, text, seenDoneMs: null }));
+/** What the plan leaves to people. A run fences and adds the other members itself. */
+export function listFollowUps(run: ReportedRun, plan: RecoveryPlan): ReportPage['followUps'] {
+  const called = calledIn(plan);
+  const task = (id: string, text: string, seenAt: string | null = null): ReportPage['followUps'][number] => ({
+    id,
+    text,
+    owner: null,
+    openedAt: plan.createdAt.slice(0, 10),
+    due: null,
+    state: seenAt === null ? 'open' : 'closed',
+    ageDays: Math.max(0, Math.floor((Date.now() - Date.parse(plan.createdAt)) / DAY_MS)),
+    fate: seenAt === null ? 'to be confirmed by a person' : `seen ${showTime(seenAt)}`,
+  });
+  const { fences = [], joins = [] } = run.byHand === undefined ? {} : plan;
+  const restarts =
+    plan.kubernetes === undefined || isDone(run, 'restart-clients') ? [] : kubernetesSteps(plan.kubernetes);
+  return [
+    ...fences.map(({ member, action }, at) => task(`fence-${at + 1}`, `${called(member)}: ${action}`)),
+    ...restarts.map((text, at) => task(`kubernetes-${at + 1}`, text)),
+    ...joins.map(({ member }, at) => {
+      const seenAt = run.events.find(({ step, host }) => step === 'join' && host === called(member))?.endedAt;
+      const text = `${called(member)} joins with an empty directory, one member at a time`;
+      return task(`join-${at + 1}`, text, seenAt ?? run.fullStrengthAt);
+    }),
+  ];
+}
+
+export function listProvenance({ plan, verification, events }: PlanFiles): ReportPage['provenance'] {
+  return listFacts({
+    'plan by': `raft-inspector ${plan.tool}`,
+    method: plan.target,
+    'plan id': plan.planId,
+    'plan digest': plan.digest,
+    backup: events[0]?.backup,
+    'verified at': verification?.endpoints.join(', ') || null,
+    ...Object.fromEntries(plan.evidence.map(({ label, digest }) => [`evidence ${label}`, digest])),
+    'growing files': 'a digest over the first bytes: head -c <bytes> <file> | sha256sum',
+  });
 }

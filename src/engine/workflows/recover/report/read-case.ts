@@ -7,7 +7,7 @@ import type { RecoveryPlan } from '../../../model/plan.ts';
 import { hideSecrets, hideSecretsIn } from '../../../model/secrets.ts';
 import { readSmallFile } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { hashFile, listFiles, type TreeName } from '../../../system/tree.ts';
+import { hashFile, listFiles } from '../../../system/tree.ts';
 import { findWorkArea } from '../../../operations/install/work-area.ts';
 import {
   CASE_BACKUPS,
@@ -78,7 +78,7 @@ const eventSchema = z.object({
   backup: maybeText,
 });
 /** The fields of a journal line that a report needs. */
-export type CaseEvent = z.output<typeof eventSchema>;
+type CaseEvent = z.output<typeof eventSchema>;
 
 const rehearsalSchema = z.object({
   verdict: z.enum(['pass', 'fail', 'unverifiable']),
@@ -109,7 +109,7 @@ export interface PlanFiles {
   plan: RecoveryPlan;
   planText: string;
   transcript: TranscriptLine[];
-  /** The journal lines of this plan, in order. */
+  /** The journal lines of the last apply of this plan, and of what came after it. */
   events: CaseEvent[];
   rehearsal: z.output<typeof rehearsalSchema> | null;
   verification: z.output<typeof verificationSchema> | null;
@@ -121,10 +121,7 @@ export interface PlanFiles {
   problems: string[];
 }
 
-/**
- * Reads a case directory. Unreadable lines, results of another plan and oversized files are left out and listed in
- * `problems`.
- */
+/** Unreadable lines, results of another plan and oversized files are left out, and listed in `problems`. */
 export async function readCase(
   caseDir: string,
   planFile: string,
@@ -132,21 +129,27 @@ export async function readCase(
   planText: string,
 ): Promise<PlanFiles> {
   const problems: string[] = [];
-  const result = (name: string): unknown => readPlanResult(caseDir, name, plan.planId, problems);
+  const result = <Result>(name: string, schema: z.ZodType<Result>): Result | null => {
+    const content = readCaseFile(path.join(caseDir, name), MAX_RESULT_BYTES, problems);
+    const value = tryParseJson(content ?? '');
+    if (isRecord(value) && value['planId'] === plan.planId) return hideSecretsIn(schema.safeParse(value).data ?? null);
+    const flaw = isRecord(value) ? 'belongs to another plan' : 'is not JSON';
+    if (content !== null) problems.push(`${name} ${flaw}, and is left out.`);
+    return null;
+  };
+  const transcript = readLines(path.join(caseDir, CASE_TRANSCRIPT), transcriptSchema, problems);
   return {
     caseDir,
     plan,
     // Files of earlier versions may hold a password, and a report is made to be passed on.
     planText: hideSecrets(planText),
     // Writing a report is not part of the recovery.
-    transcript: validItems(transcriptSchema, readJsonLines(caseDir, CASE_TRANSCRIPT, problems)).filter(
-      (line) => !isVerb(line, 'report'),
-    ),
+    transcript: transcript.filter((line) => !isVerb(line, 'report')),
     events: readEvents(caseDir, plan, problems),
-    rehearsal: hideSecretsIn(rehearsalSchema.safeParse(result(REHEARSAL_FILE)).data ?? null),
-    verification: hideSecretsIn(verificationSchema.safeParse(result(VERIFICATION_FILE)).data ?? null),
-    lossTimes: lossTimesSchema.safeParse(result(LOSS_TIME_FILE)).data ?? null,
-    seen: membersSchema.safeParse(result(MEMBERS_FILE)).data ?? null,
+    rehearsal: result(REHEARSAL_FILE, rehearsalSchema),
+    verification: result(VERIFICATION_FILE, verificationSchema),
+    lossTimes: result(LOSS_TIME_FILE, lossTimesSchema),
+    seen: result(MEMBERS_FILE, membersSchema),
     artefacts: await hashArtefacts(caseDir, planFile, problems),
     problems,
   };
@@ -168,10 +171,7 @@ export async function readPlanOfRun({ caseDir, planFile }: RunReport, problems: 
 
 /** Uses the case's copy of the journal, unless the journal beside the data is longer: the case may be read-only. */
 function readEvents(caseDir: string, plan: RecoveryPlan, problems: string[]): CaseEvent[] {
-  const read = (file: string): CaseEvent[] =>
-    validItems(eventSchema, readJsonLines(path.dirname(file), path.basename(file), problems)).filter(
-      (line) => line.plan === plan.planId,
-    );
+  const read = (file: string) => readLines(file, eventSchema, problems).filter((line) => line.plan === plan.planId);
   const journals = [
     path.join(caseDir, CASE_JOURNAL),
     ...(plan.dataDir === null ? [] : [findWorkArea(plan.dataDir).journal]),
@@ -182,31 +182,23 @@ function readEvents(caseDir: string, plan: RecoveryPlan, problems: string[]): Ca
   const closed =
     events.length === 0 && journals.find((file) => pathExists(file) && !mayAccess(file, fs.constants.R_OK));
   if (typeof closed === 'string') throw permissionError(closed);
-  return events;
+  const start = events.findLastIndex(({ event }) => event === 'begin');
+  return start === -1 ? [] : events.slice(start);
 }
 
-function readJsonLines(caseDir: string, name: string, problems: string[]): unknown[] {
-  const lines = readCaseFile(caseDir, name, MAX_LINES_BYTES, problems)?.split('\n') ?? [];
+function readLines<Line>(file: string, schema: z.ZodType<Line>, problems: string[]): Line[] {
+  const lines = readCaseFile(file, MAX_LINES_BYTES, problems)?.split('\n') ?? [];
   const values = lines.filter((line) => line !== '').map((line) => tryParseJson(line));
   const broken = values.filter((value) => value === undefined).length;
-  if (broken > 0) problems.push(`${name}: ${counted(broken, 'line')} cannot be read, left out.`);
-  return values;
+  if (broken > 0) problems.push(`${path.basename(file)}: ${counted(broken, 'line')} cannot be read, left out.`);
+  return validItems(schema, values);
 }
 
-function readPlanResult(caseDir: string, name: string, planId: string, problems: string[]): unknown {
-  const content = readCaseFile(caseDir, name, MAX_RESULT_BYTES, problems);
-  if (content === null) return null;
-  const value = tryParseJson(content);
-  if (isRecord(value) && value['planId'] === planId) return value;
-  problems.push(`${name} ${isRecord(value) ? 'belongs to another plan' : 'is not JSON'}, and is left out.`);
-  return null;
-}
-
-function readCaseFile(caseDir: string, name: string, most: number, problems: string[]): string | null {
+function readCaseFile(file: string, most: number, problems: string[]): string | null {
   try {
-    return readSmallFile(REAL_FILES, path.join(caseDir, name), most)?.toString('utf8') ?? null;
+    return readSmallFile(REAL_FILES, file, most)?.toString('utf8') ?? null;
   } catch (error) {
-    problems.push(`${name} cannot be read: ${(error as Error).message}.`);
+    problems.push(`${path.basename(file)} cannot be read: ${(error as Error).message}.`);
     return null;
   }
 }
@@ -219,38 +211,30 @@ export async function hashArtefacts(
 ): Promise<PlanFiles['artefacts']> {
   const artefacts: PlanFiles['artefacts'] = [];
   const isElsewhere = planFile !== null && path.relative(caseDir, planFile).startsWith('..');
-  const files = isElsewhere ? [{ name: planFile, file: planFile, bytes: REAL_FILES.facts(planFile)?.bytes ?? 0 }] : [];
-  for (const found of namesIn(caseDir, problems))
-    files.push({ name: found.path, file: path.join(caseDir, found.path), bytes: found.facts.bytes });
-  for (const { name, file, bytes } of files.slice(0, MAX_ARTEFACTS)) {
-    if (bytes > MAX_ARTEFACT_BYTES) {
-      problems.push(`${name} is larger than anything a case keeps, and not hashed.`);
-      continue;
-    }
+  const names = [...(isElsewhere ? [planFile] : []), ...namesIn(caseDir, problems)];
+  for (const name of names.slice(0, MAX_ARTEFACTS)) {
+    const file = isElsewhere && name === planFile ? name : path.join(caseDir, name);
     try {
-      const hashed = await hashFile(file);
-      artefacts.push({
-        name: name === CASE_TRANSCRIPT || name === CASE_JOURNAL ? `${name}, first ${hashed.bytes} bytes` : name,
-        sha256: hashed.sha256,
-      });
+      if (fs.statSync(file).size > MAX_ARTEFACT_BYTES) throw new Error('it is larger than anything a case keeps');
+      const { bytes, sha256 } = await hashFile(file);
+      const grows = name === CASE_TRANSCRIPT || name === CASE_JOURNAL;
+      artefacts.push({ name: grows ? `${name}, first ${bytes} bytes` : name, sha256 });
     } catch (error) {
       problems.push(`${name} cannot be hashed: ${(error as Error).message}.`);
     }
   }
-  if (files.length > MAX_ARTEFACTS)
-    problems.push(`${files.length - MAX_ARTEFACTS} more files of the case are not hashed.`);
+  if (names.length > MAX_ARTEFACTS)
+    problems.push(`${names.length - MAX_ARTEFACTS} more files of the case are not hashed.`);
   return artefacts;
 }
 
-function namesIn(caseDir: string, problems: string[]): TreeName[] {
+function namesIn(caseDir: string, problems: string[]): string[] {
   try {
-    if (REAL_FILES.facts(caseDir)?.kind !== 'directory') return [];
-    const all = listFiles(caseDir);
-    const isData = (name: string): boolean => [CASE_COPIES, CASE_BACKUPS].includes(name.split('/')[0] ?? '');
-    if (!all.some((file) => [RUN_FILE, RUN_JOURNAL].includes(file.path)))
-      return all.filter((file) => !isData(file.path));
+    const all = REAL_FILES.facts(caseDir)?.kind === 'directory' ? listFiles(caseDir).map((file) => file.path) : [];
+    if (!all.includes(RUN_FILE) && !all.includes(RUN_JOURNAL))
+      return all.filter((name) => ![CASE_COPIES, CASE_BACKUPS].includes(name.split('/')[0] ?? ''));
     // The other folders of a run hold copies of the data, for which the plan has digests.
-    return all.filter(({ path: name }) => name !== RUN_PAGE && ['.', CASE_EVIDENCE].includes(path.dirname(name)));
+    return all.filter((name) => name !== RUN_PAGE && ['.', CASE_EVIDENCE].includes(path.dirname(name)));
   } catch (error) {
     problems.push(`The files of the case are not hashed: ${(error as Error).message}.`);
     return [];

@@ -10,7 +10,7 @@ import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { pathExists } from '../../../system/permission.ts';
-import type { ReportedRun } from '../report/from-run.ts';
+import type { ReportedRun } from '../report/statement.ts';
 import { writeRunReport } from '../report/page.ts';
 import { RUN_FILE } from '../report/read-case.ts';
 import { findNewWord } from './attestation.ts';
@@ -41,6 +41,7 @@ export function previewCourse(
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const givenUp = previewGivenUp(course);
+  const { added, uneven } = course.blocks ?? NO_BLOCKS;
   const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
     state: 'preview',
@@ -59,8 +60,13 @@ export function previewCourse(
     risks: [...course.risks, ...risks],
     ...(missingPods && { missingPods }),
     extraMember: course.extraMember,
-    oldVoters: listOldVoters(course, survey, oldVoters),
-    ...describeBlocks(course),
+    oldVoters: course.oldVoters && {
+      ...course.oldVoters,
+      warning: oldVoters,
+      ...(survey.workload && { mayBePods: true }),
+    },
+    ...((added.length > 0 || course.oldVoters !== null) && { blocks: added }),
+    ...(uneven.length > 0 && { unevenBlocks: uneven }),
     followUps: forecast.followUps,
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
@@ -73,7 +79,7 @@ export function previewCourse(
     events: [],
     servingAt: null,
     fullStrengthAt: null,
-    voters: { healthy: countHealthy(course.health), wanted },
+    voters: { healthy: course.health?.healthyVoters ?? 0, wanted },
   };
 }
 
@@ -103,24 +109,6 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   return { risks: [...describeSilence(survey.missing), ...oldVoters, ...advice], oldVoters };
 }
 
-function listOldVoters({ oldVoters }: Course, { workload }: Survey, warning: readonly string[]) {
-  return oldVoters && { ...oldVoters, warning, ...(workload && { mayBePods: true as const }) };
-}
-
-function describeBlocks({
-  blocks: { added, uneven } = NO_BLOCKS,
-  oldVoters,
-}: Course): Pick<RunReport, 'blocks' | 'unevenBlocks'> {
-  const hasBlocks = added.length > 0 || oldVoters !== null;
-  return { ...(hasBlocks && { blocks: added }), ...(uneven.length > 0 && { unevenBlocks: uneven }) };
-}
-
-function countHealthy(health: Health | null): number {
-  return health?.healthyVoters ?? 0;
-}
-
-const withPeerAddress = (peerAddress: string | null) => (peerAddress === null ? {} : { peerAddress });
-
 function listHosts(course: Course, { missing }: Survey, { access }: RunOptions): HostRow[] {
   const unknown = { member: null, endpoint: null, dataDir: null, version: null };
   return [
@@ -128,7 +116,7 @@ function listHosts(course: Course, { missing }: Survey, { access }: RunOptions):
       host: host.name,
       member: host.identity.name ?? host.state?.name ?? null,
       endpoint: access.endpoint(host.server),
-      ...withPeerAddress(move?.to ?? presentAddress(host)),
+      peerAddress: move?.to ?? presentAddress(host) ?? undefined,
       dataDir: host.server.data.dataDir,
       version: host.state?.version ?? null,
       found,
@@ -217,7 +205,7 @@ export function incidentReport(journal: RunJournal, state: RunReport['state'], h
     startedAt: first.startedAt,
     servingAt: journal.all('serving').at(-1)?.at ?? null,
     fullStrengthAt: (journal.all('full-strength').at(-1) ?? journal.all('done').at(-1))?.at ?? null,
-    voters: { healthy: countHealthy(health), wanted: last.voters.wanted },
+    voters: { healthy: health?.healthyVoters ?? 0, wanted: last.voters.wanted },
   };
 }
 

@@ -1,17 +1,23 @@
-// Fills the record of an incident from the answer of `recover run`.
+// The verdict on a recovery, and the five paragraphs with which its report opens.
 import path from 'node:path';
+import type { CheckLine } from '../../../model/check-line.ts';
 import type { ReportEvent } from '../../../model/drill-record.ts';
-import { showList, showTime } from '../../../model/measure-words.ts';
+import { showList } from '../../../model/measure-words.ts';
 import type { ReportPage } from '../../../model/report-page.ts';
-import type { HostAction, HostRow, RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
-import { hideSecretsIn } from '../../../model/secrets.ts';
-import { listFacts } from '../../../report/parts.ts';
-import type { Incident, Phase, StateChange } from './incident.ts';
-import { listKubernetesTasks } from './plan-details.ts';
-import { hashArtefacts, type PlanFiles, readPlanOfRun } from './read-case.ts';
-import { describeOpenChecks, passed, sentence } from './words.ts';
+import type { RunEvent, RunReport, RunStep } from '../../../model/run-report.ts';
+import { keepsVoters } from '../../../operations/install/plan/targets.ts';
+import type { PlanFiles } from './read-case.ts';
 
-const STEP_TITLES: Readonly<Partial<Record<RunStep, string>>> = {
+type Judgement = Pick<ReportPage, 'verdict' | 'failure'>;
+
+/** The answer of a run, with what only its journal shows. */
+export interface ReportedRun extends RunReport {
+  readonly isUndoing?: true;
+  /** Set if single steps have made the recovery. Their `risks` are all that remains to be done. */
+  readonly byHand?: Judgement;
+}
+
+const STEP_TITLES: Readonly<Record<RunStep, string>> = {
   stop: 'stop the service',
   backup: 'back up the data',
   plan: 'make the plan',
@@ -32,97 +38,17 @@ const STEP_TITLES: Readonly<Partial<Record<RunStep, string>>> = {
   'take-back': 'put the original files back',
 };
 
-/** What was decided for a host. The list of steps shows whether it was carried out. */
-const ROLES: Readonly<Partial<Record<HostAction, string>>> = {
-  keep: 'left running',
-  start: 'start on its own data',
-  recover: 'source of the recovery',
-  restore: 'restore the snapshot here',
-  rejoin: 'set its data aside, then join',
-  join: 'join as a new member',
-  missing: 'left out',
-};
-
-const STATES: Readonly<Record<RunReport['state'], Incident['state']>> = {
-  preview: 'previewed',
-  partial: 'begun',
-  done: 'begun',
-  undone: 'undone',
-};
-
-/** The answer of a run, with what only its journal shows. */
-export type ReportedRun = RunReport & { readonly isUndoing?: true };
-
-/** The plan and its results are added if the case has them. */
-export async function incidentFromRun(given: ReportedRun): Promise<Incident> {
-  const run = hideSecretsIn(given);
-  const problems: string[] = [];
-  const planFiles = await readPlanOfRun(given, problems);
-  const artefacts = planFiles?.artefacts ?? (await hashArtefacts(given.caseDir, null, problems));
-  return {
-    recordedBy: 'run',
-    state: STATES[run.state],
-    heading: buildHeading(run),
-    summary: {
-      broke: sentence(run.summary),
-      done: whatWasDone(run),
-      proven: whatIsProven(run, planFiles),
-      notTested: whatWasNotTested(run, planFiles),
-      remains: whatRemains(run),
-    },
-    wasOutage: wasOutage(run),
-    beganMs: Date.parse(run.startedAt),
-    servingMs: run.servingAt === null ? null : Date.parse(run.servingAt),
-    fullStrengthMs: run.fullStrengthAt === null ? null : Date.parse(run.fullStrengthAt),
-    endMs: findEndMs(run),
-    loss: { verdict: run.loss.verdict, sentences: describeLoss(run) },
-    restored: run.state !== 'undone' && isDone(run, 'restore') ? run.restored : undefined,
-    voters: hasCountedVoters(run) ? run.voters : null,
-    hosts: run.hosts.map(({ host, member, endpoint, dataDir, version, found, action }) => ({
-      host,
-      member,
-      address: endpoint,
-      dataDir,
-      version,
-      found,
-      role: ROLES[action] ?? action,
-    })),
-    phases: listPhases(run.events),
-    members: run.hosts.map((row) => ({ name: row.host, changes: listStateChanges(run, row) })),
-    commands: [],
-    events: listRunEvents(run.events),
-    tasks: planFiles === null || isDone(run, 'restart-clients') ? [] : listKubernetesTasks(planFiles.plan),
-    planFiles,
-    provenance: listFacts({
-      case: path.resolve(run.caseDir),
-      'plan id': planFiles?.plan.planId,
-      'plan digest': planFiles?.plan.digest,
-      clock: "the operator's machine, in UTC, unless another clock is named",
-    }),
-    artefacts,
-    problems: [...problems, ...(planFiles?.problems ?? [])],
-  };
-}
-
-function buildHeading(run: RunReport): Incident['heading'] {
-  return {
-    verdict: judge(run),
-    title: titleOf(run),
-    id: path.basename(path.resolve(run.caseDir)),
-    date: showTime(run.startedAt),
-    facts: listFacts({
-      product: run.fork ?? run.product,
-      cluster: run.clusterId,
-      'confirmed by': run.operators.join(', ') || null,
-    }),
-    failure: run.state === 'done' ? null : { text: whyNotDone(run), step: null },
-  };
-}
-
-function judge(run: ReportedRun): ReportPage['verdict'] {
-  if (run.state === 'done') return 'RECOVERED';
+export function judge(run: ReportedRun): Judgement {
+  if (run.byHand !== undefined) return run.byHand;
+  if (run.state === 'done') return { verdict: 'RECOVERED', failure: null };
   const serves = hasCountedVoters(run) ? isServing(run) : wasLastSeenServing(run);
-  return run.state === 'partial' && serves ? 'PARTLY RECOVERED' : 'NOT RECOVERED';
+  const verdict = run.state === 'partial' && serves ? 'PARTLY RECOVERED' : 'NOT RECOVERED';
+  return { verdict, failure: { text: whyNotDone(run), step: null } };
+}
+
+export function summarise(run: ReportedRun, files: PlanFiles | null): ReportPage['statement'] {
+  const proofs = [whatWasDone(run, files), whatIsProven(run, files), whatWasNotTested(run, files)] as const;
+  return [sentence(run.summary), ...proofs, whatRemains(run)];
 }
 
 /** Whether the cluster was seen to serve, and nothing since has rebuilt it again or found fault with it. */
@@ -139,13 +65,14 @@ function isServing(run: RunReport): boolean {
 }
 
 /** Whether the cluster did not serve when the run began. */
-function wasOutage({ situation, hosts, voters }: RunReport): boolean {
+export function wasOutage({ situation, hosts, voters }: RunReport): boolean {
   if (situation === 'healthy') return false;
   if (situation === 'replace') return !hosts.some(({ action }) => action === 'keep');
   return situation !== 'start' || hosts.filter(({ action }) => action === 'keep').length * 2 <= voters.wanted;
 }
 
-function titleOf(run: RunReport): string {
+export function titleOf(run: RunReport, files: PlanFiles | null): string {
+  if (files !== null && keepsVoters(files.plan)) return 'New addresses for all voters';
   const { situation, source, fork: product = run.product } = run;
   const from = source === null ? '' : ` from ${situation === 'restore' ? path.basename(source) : source}`;
   return {
@@ -159,8 +86,8 @@ function titleOf(run: RunReport): string {
 }
 
 /** A run that ends before its last check records no healthy voter, although the cluster may serve. */
-function hasCountedVoters({ state, voters, events, isUndoing }: ReportedRun): boolean {
-  if (isUndoing) return false;
+export function hasCountedVoters({ state, voters, events, isUndoing, byHand }: ReportedRun): boolean {
+  if (isUndoing || byHand) return voters.healthy > 0;
   const last = events.at(-1);
   return state !== 'partial' || voters.healthy > 0 || (last?.step === 'check' && last.status === 'done');
 }
@@ -187,7 +114,7 @@ function whyNotDone(run: ReportedRun): string {
 }
 
 function stepTitle(step: RunStep): string {
-  return Object.hasOwn(STEP_TITLES, step) ? (STEP_TITLES[step] ?? step) : step;
+  return Object.hasOwn(STEP_TITLES, step) ? STEP_TITLES[step] : step;
 }
 
 export function listRunEvents(events: readonly RunEvent[]): ReportEvent[] {
@@ -201,62 +128,18 @@ export function listRunEvents(events: readonly RunEvent[]): ReportEvent[] {
   }));
 }
 
-function findEndMs({ events, startedAt, fullStrengthAt }: RunReport): number | null {
-  if (events.length === 0) return null;
-  const ends = events.map((event) => Date.parse(event.endedAt ?? event.startedAt));
-  return ends.reduce((most, atMs) => Math.max(most, atMs), Date.parse(fullStrengthAt ?? startedAt));
-}
-
-/** Consecutive events of one step are one phase. */
-function listPhases(events: readonly RunEvent[]): Phase[] {
-  const phases: Phase[] = [];
-  for (const { step, startedAt, endedAt, status } of events) {
-    if (status === 'skipped') continue;
-    const phase = {
-      name: step,
-      fromMs: Date.parse(startedAt),
-      toMs: Date.parse(endedAt ?? startedAt),
-      ok: status === 'done',
-    };
-    const last = phases.at(-1);
-    if (last?.name === step && last.ok && phase.ok) last.toMs = Math.max(last.toMs, phase.toMs);
-    else phases.push(phase);
-  }
-  return phases;
-}
-
-/** A run does not record who led, so every member that serves is shown as a voter. */
-function listStateChanges(run: RunReport, row: HostRow): StateChange[] {
-  const changes: StateChange[] = [{ state: row.action === 'keep' ? 'voter' : 'down', atMs: Date.parse(run.startedAt) }];
-  const isConcerned = ({ host, step }: RunEvent): boolean =>
-    host === null ? step === 'start' && ['start', 'recover', 'restore'].includes(row.action) : host === row.host;
-  for (const { step, startedAt, endedAt, status } of run.events.filter(isConcerned)) {
-    if (status === 'skipped') continue;
-    const isRebuilding = step === 'apply' || step === 'restore' || step === 'join';
-    const isUp = status === 'done' && (step === 'start' || step === 'join');
-    if (isRebuilding) changes.push({ state: 'rebuilding', atMs: Date.parse(startedAt) });
-    if (isRebuilding || isUp || (step === 'stop' && status === 'done'))
-      changes.push({ state: isUp ? 'voter' : 'down', atMs: Date.parse(endedAt ?? startedAt) });
-  }
-  return changes;
-}
-
-function describeLoss({ state, loss }: RunReport): string[] {
-  if (state === 'undone')
-    return ['Writes made between the recovery and its undo are only in the data that was set aside.'];
-  return loss.lines.map(sentence);
+export function isDone({ events }: Pick<RunReport, 'events'>, step: RunStep): boolean {
+  return events.findLast((event) => event.step === step)?.status === 'done';
 }
 
 function doneEvents({ events }: RunReport, step: RunStep): RunEvent[] {
   return events.filter((event) => event.step === step && event.status === 'done');
 }
 
-function isDone(run: RunReport, step: RunStep): boolean {
-  return run.events.findLast((event) => event.step === step)?.status === 'done';
-}
-
 /** Only steps that were completed are named. */
-function whatWasDone(run: RunReport): string {
+function whatWasDone(run: RunReport, files: PlanFiles | null): string {
+  const { plan } = files ?? {};
+  const newId = plan?.newClusterId == null ? '' : ` The new cluster id is ${plan.newClusterId}.`;
   const say = (step: RunStep, words: (on: string, hosts: string) => string): string[] => {
     const events = doneEvents(run, step);
     const hosts = showList([...new Set(events.flatMap(({ host }) => host ?? []))]);
@@ -265,7 +148,11 @@ function whatWasDone(run: RunReport): string {
   const parts = [
     ...say('stop', (on) => `The service was stopped${on}.`),
     ...say('backup', (on) => `The data${on} was backed up.`),
-    ...say('apply', (on) => `The member${on} was made a cluster of one.`),
+    ...say('apply', (on) =>
+      plan && keepsVoters(plan)
+        ? `The data${on} got the new addresses.`
+        : `The member${on} was made a cluster of one.${newId}`,
+    ),
     ...say('restore', (on) => `The snapshot ${run.source ?? ''} was restored${on}.`),
     ...say('start', (on) => `The service was started${on}.`),
     ...say('fence', (_, hosts) => `${hosts} could not be reached, and got the stop mark.`),
@@ -277,10 +164,13 @@ function whatWasDone(run: RunReport): string {
   return parts.join(' ') || 'No step that changes a host was completed.';
 }
 
+function hasRehearsed(run: RunReport, files: PlanFiles | null): boolean {
+  return files?.rehearsal == null ? isDone(run, 'rehearse') : files.rehearsal.verdict === 'pass';
+}
+
 function whatIsProven(run: RunReport, files: PlanFiles | null): string {
   const parts: string[] = [];
-  const hasRehearsed = files?.rehearsal == null ? isDone(run, 'rehearse') : files.rehearsal.verdict === 'pass';
-  if (hasRehearsed) parts.push('Before the change, a real server started on a recovered copy of the data.');
+  if (hasRehearsed(run, files)) parts.push('Before the change, a real server started on a recovered copy of the data.');
   if (run.state === 'undone') return parts.join(' ') || 'Nothing about the running cluster.';
   if (files?.verification != null) parts.push(`The recovered member passed ${passed(files.verification.checks)}.`);
   if (run.restored?.checks.length) parts.push(`The restored data passed ${passed(run.restored.checks)}.`);
@@ -295,10 +185,10 @@ function whatWasNotTested(run: RunReport, files: PlanFiles | null): string {
     return detail === '' ? '' : ` (${detail})`;
   };
   if (run.situation === 'recover' || run.situation === 'restore') {
-    if (!isDone(run, 'rehearse') || files?.rehearsal?.verdict === 'unverifiable')
-      parts.push(`No rehearsal on a copy passed${why('rehearse')}.`);
+    if (!hasRehearsed(run, files)) parts.push(`No rehearsal on a copy passed${why('rehearse')}.`);
     if (!isDone(run, 'verify')) parts.push(`The data of the running cluster was not verified${why('verify')}.`);
-    parts.push(...describeOpenChecks(files?.verification?.checks ?? run.restored?.checks));
+    const open = (files?.verification?.checks ?? run.restored?.checks ?? []).filter(({ ok }) => ok === null);
+    if (open.length > 0) parts.push(`These checks could not be made: ${open.map(({ name }) => name).join(', ')}.`);
   }
   if (run.situation !== 'restore') parts.push('No restore from a backup was tried.');
   parts.push('No member was crashed or restarted as a test. Application owners still have to check their own data.');
@@ -306,6 +196,7 @@ function whatWasNotTested(run: RunReport, files: PlanFiles | null): string {
 }
 
 function whatRemains(run: ReportedRun): string {
+  if (run.byHand !== undefined) return run.risks.map(sentence).join(' ');
   if (run.isUndoing) return 'Run recover undo again to finish it.';
   if (run.state === 'undone')
     return 'The cause of the incident is not resolved. Run recover run again to see the choices.';
@@ -326,4 +217,15 @@ function whatRemains(run: ReportedRun): string {
       'The earlier data is still on the hosts. Never start a server on it, and delete it only when it is no longer needed.',
     );
   return parts.join(' ') || 'Nothing.';
+}
+
+/** `8 of 8 checks`, `7 of 8 checks; 1 could not be made`. */
+function passed(checks: readonly CheckLine[]): string {
+  const open = checks.filter((check) => check.ok === null).length;
+  const held = checks.filter((check) => check.ok === true).length;
+  return `${held} of ${checks.length} checks${open === 0 ? '' : `; ${open} could not be made`}`;
+}
+
+export function sentence(text: string): string {
+  return /[.!?]$/.test(text) ? text : `${text}.`;
 }
