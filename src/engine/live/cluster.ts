@@ -25,6 +25,8 @@ export interface ChangeOptions extends CallOptions {
    * noticed the stop, and a version without learners may add a voter.
    */
   readonly controlsServer?: boolean;
+  /** Is called after the client's own questions, with nothing between it and the request. It may throw. */
+  readonly beforeSend?: (() => void) | undefined;
 }
 
 export interface ChangeOutcome {

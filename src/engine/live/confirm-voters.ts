@@ -1,8 +1,8 @@
 // Products call a member healthy for a while after it has failed, and Vault does so for as long as it sends heartbeats.
 import { withinTimeLimit } from '../system/time-limit.ts';
-import { type Clock, waitUntil } from '../system/wait.ts';
+import { type Clock, REAL_CLOCK, retry, waitUntil } from '../system/wait.ts';
 import type { ConfirmOptions, LiveCluster, SilentMember } from './cluster.ts';
-import { unlessFailed } from './failures.ts';
+import { isTransient, unlessFailed } from './failures.ts';
 import { type MemberList, memberNamed, toleranceOf } from './member-list.ts';
 
 /** The time within which the leader of every product hears from a follower that works. */
@@ -12,6 +12,16 @@ const NEEDED_MS = SIGN_OF_LIFE_MS + 2000;
 export const NOT_HEARD = 'its leader no longer hears from it';
 
 const REPORT_POLL_MS = 500;
+const LIST_MS = 5000;
+
+/** Lists the members of a cluster that has just proved its majority. */
+export function listWithMajority(cluster: LiveCluster, timeoutMs: number, clock = REAL_CLOCK): Promise<MemberList> {
+  const list = async (): Promise<MemberList> => {
+    await cluster.probe({ timeoutMs: LIST_MS });
+    return cluster.memberList({ timeoutMs: LIST_MS });
+  };
+  return retry(list, { timeoutMs, intervalMs: 100, retryOn: isTransient, clock });
+}
 
 export function awaitsReports({ leader, members }: MemberList): boolean {
   return leader !== null && members.some(({ isUnknown }) => isUnknown === true);

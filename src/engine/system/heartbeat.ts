@@ -1,5 +1,8 @@
 import { type Clock, REAL_CLOCK } from './wait.ts';
 
+/** No lease can run out in a pause as short as this. */
+const PAUSE_MS = 4000;
+
 /** Returns a function that gives the time since now. The steady clock alone stands still while a laptop sleeps. */
 export function startWatch(steady: Pick<Clock, 'nowMs'> = REAL_CLOCK): () => number {
   const [steadyMs, wallMs] = [steady.nowMs(), Date.now()];
@@ -31,6 +34,10 @@ export class Heartbeat {
     if (pauses > this.provenPauses && (await prove())) this.provenPauses = pauses;
   }
 
+  get hasPaused(): boolean {
+    return this.countPause() > 0;
+  }
+
   stop(): void {
     clearInterval(this.timer);
   }
@@ -40,4 +47,20 @@ export class Heartbeat {
     this.sinceBeatMs = startWatch();
     return (this.pauses += 1);
   }
+}
+
+/** Begins `work` again whenever it calls `check`, and this process has been suspended since it began. */
+export async function withoutPause<T>(work: (check: () => void) => Promise<T>): Promise<T> {
+  const watch = new Heartbeat(() => undefined, 2 * PAUSE_MS, PAUSE_MS / 4);
+  const paused = new Error('this process was suspended');
+  try {
+    return await work(() => {
+      if (watch.hasPaused) throw paused;
+    });
+  } catch (error) {
+    if (error !== paused) throw error;
+  } finally {
+    watch.stop();
+  }
+  return withoutPause(work);
 }

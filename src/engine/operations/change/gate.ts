@@ -9,9 +9,9 @@ import {
 } from '../../cluster/may-stop.ts';
 import { OvertakenError, RefusedError } from '../../errors.ts';
 import type { ChangeOptions, ChangeOutcome, LiveCluster } from '../../live/cluster.ts';
-import { markSilent, SIGN_OF_LIFE_MS } from '../../live/confirm-voters.ts';
+import { listWithMajority, markSilent, SIGN_OF_LIFE_MS } from '../../live/confirm-voters.ts';
 import type { EndpointState } from '../../live/endpoint-state.ts';
-import { isTransient, unlessFailed } from '../../live/failures.ts';
+import { unlessFailed } from '../../live/failures.ts';
 import { type LiveMember, type MemberList, memberOf, nameOf } from '../../live/member-list.ts';
 import { withConnection } from '../../live/with-connection.ts';
 import type { RunningHook } from '../../model/change-record.ts';
@@ -20,7 +20,7 @@ import type { MembershipChange } from '../../model/raft.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import type { Service } from '../../sites/services/service.ts';
-import { startWatch } from '../../system/heartbeat.ts';
+import { startWatch, withoutPause } from '../../system/heartbeat.ts';
 import { settleAll } from '../../system/parallel.ts';
 import { type Clock, REAL_CLOCK, retry, type WaitOptions } from '../../system/wait.ts';
 
@@ -158,13 +158,22 @@ export class Gate {
     return work().finally(() => this.keeper.noteNewData?.());
   }
 
-  /** Makes one attempt. @throws {RefusedError} `margin-lost`. */
-  async changeMembers(cluster: LiveCluster, change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
+  /**
+   * Makes one attempt. No host can check the lock for a request, so none is sent after a pause without a new check.
+   * @throws {RefusedError} `margin-lost`.
+   */
+  changeMembers(cluster: LiveCluster, change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
+    return withoutPause(async (beforeSend) => {
+      await this.admitChange(cluster, change, options);
+      return cluster.changeMembership(change, { ...options, beforeSend });
+    });
+  }
+
+  private async admitChange(cluster: LiveCluster, change: MembershipChange, options: ChangeOptions): Promise<void> {
     await this.keeper.confirmLock(change.kind === 'remove');
     if (change.kind !== 'remove') {
       await this.keeper.announce(`${change.kind} ${'name' in change ? change.name : change.id}`);
-      await this.keeper.confirmLock(false);
-      return cluster.changeMembership(change, options);
+      return this.keeper.confirmLock(false);
     }
     const list = () => cluster.memberList({ timeoutMs: Math.min(LIST_MS, options.timeoutMs) });
     const first = await list();
@@ -181,7 +190,6 @@ export class Gate {
         : refuseRemoval(listed, member, []);
       if (refusal !== null) throw refusal;
     });
-    return cluster.changeMembership(change, options);
   }
 
   /** The lock is checked last. If that is slow, a host may have just failed, so both are done once more. */
@@ -241,7 +249,7 @@ export class Gate {
     const leaving = spares.filter((_, at) => running[at]);
     const cluster = leaving[0]?.cluster;
     if (cluster === undefined) return;
-    const listed = await this.listWithMajority(cluster);
+    const listed = await listWithMajority(cluster, LEADER_MS, this.clock);
     const members = leaving.flatMap(({ memberIn }) => memberIn(listed) ?? []).filter(({ role }) => role === 'voter');
     if (members.length === 0) return;
     const confirmed = await confirmOthers(cluster, listed, members);
@@ -249,14 +257,6 @@ export class Gate {
     if (refusal !== null) throw refusal;
     const [trouble] = leaving.flatMap(({ findTrouble }) => findTrouble?.(confirmed) ?? []);
     if (trouble !== undefined) throw refuseUnsettled(trouble);
-  }
-
-  private listWithMajority(cluster: LiveCluster): Promise<MemberList> {
-    const list = async (): Promise<MemberList> => {
-      await cluster.probe({ timeoutMs: LIST_MS });
-      return cluster.memberList({ timeoutMs: LIST_MS });
-    };
-    return retry(list, { timeoutMs: LEADER_MS, intervalMs: 100, retryOn: isTransient, clock: this.clock });
   }
 
   private async checkServer({ name, permit }: Stop): Promise<void> {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { RefusedError, UnreachableError } from '../../../../src/engine/errors.ts';
+import { OvertakenError, RefusedError, UnreachableError } from '../../../../src/engine/errors.ts';
 import type { SilentMember } from '../../../../src/engine/live/cluster.ts';
 import { endpointState, type EndpointState } from '../../../../src/engine/live/endpoint-state.ts';
 import { type LiveMember, memberOf } from '../../../../src/engine/live/member-list.ts';
@@ -62,6 +62,22 @@ describe('the gate', () => {
     cluster.failed = ['n3'];
     await assert.rejects(gate.stop(stopOf('n2')), /margin-lost: the cluster needs n2 .* n3 is down/);
     assert.deepEqual(log, []);
+  });
+
+  it('sends no change of the members after a sleep, if the lock has been lost meanwhile', async () => {
+    const { now } = Date;
+    const send = cluster.changeMembership.bind(cluster);
+    cluster.changeMembership = (change, options) => {
+      Date.now = () => now() + 60_000;
+      keeper.confirmLock = () => Promise.reject(new OvertakenError('the cluster', 'bob'));
+      options.beforeSend();
+      return send(change, options);
+    };
+    await assert.rejects(
+      remove('n2').finally(() => (Date.now = now)),
+      /taken over by bob/,
+    );
+    assert.equal((await cluster.memberList({ timeoutMs: 1000 })).members.length, 3);
   });
 
   it('looks again if the record was slow, as it is when a host has just failed', async () => {

@@ -59,8 +59,9 @@ function openCluster(world: World, machines: readonly Machine[]): LiveCluster {
     memberList: () => stage().look(() => listMembers(world, findAnswering().leader ?? findAnswering())),
     leader: () => askLeader(({ disk }) => ({ leader: disk!.memberId, term: disk!.term, since: null })),
     probe: () => askLeader(() => {}),
-    async changeMembership(change) {
+    async changeMembership(change, { beforeSend }) {
       await askLeader((leader) => refuseChange(world, leader, change));
+      beforeSend?.();
       const [outcome, isCommitted] = await stage().step(`${change.kind} ${change.id}`, () => {
         const leader = findLeader();
         const members = world.machines.filter((machine) => machine.leader === leader);

@@ -93,6 +93,7 @@ class NativeCluster implements LiveCluster {
   }
 
   async changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
+    options.beforeSend?.();
     return this.client.changeMembership(change, options).catch(failAs(`${change.kind} ${change.id}`, SAFE_TO_REPEAT));
   }
 

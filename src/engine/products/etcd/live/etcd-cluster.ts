@@ -134,6 +134,7 @@ class EtcdCluster implements LiveCluster {
         refuseWhileVoterDown(error, change, state);
         throw toEtcdFailure(error, what, method.effect, SAFE_TO_REPEAT);
       });
+    options.beforeSend?.();
     if (change.kind === 'add-learner') {
       const request = { peerUrls: change.address.split(','), isLearner: findOldVersion(state.statuses) === undefined };
       const { header, member } = await call(METHODS.memberAdd, request);

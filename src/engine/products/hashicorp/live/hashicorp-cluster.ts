@@ -192,7 +192,7 @@ export class HashicorpCluster implements LiveCluster {
 
   async changeMembership(
     change: MembershipChange,
-    { timeoutMs, controlsServer }: ChangeOptions,
+    { timeoutMs, controlsServer, beforeSend }: ChangeOptions,
   ): Promise<ChangeOutcome> {
     const { product } = this;
     const left = startTimeout(timeoutMs);
@@ -215,7 +215,7 @@ export class HashicorpCluster implements LiveCluster {
     if (beforeRemoval !== null && controlsServer !== true && (await isRunning(readHealth)))
       throw new RefusedError('still-running', `${what}: it is running, and would rejoin`, beforeRemoval);
     const { path, ...call } = product.remove(change.id);
-    await this.change(what, path, { ...call, ...left() }).catch((error: unknown) => {
+    await this.change(what, path, { ...call, ...left(), beforeSend }).catch((error: unknown) => {
       // Autopilot removes dead servers too, and may have been faster.
       if (!(error instanceof RefusedError) || error.rule !== 'unknown-member') throw error;
     });
@@ -481,7 +481,7 @@ export class HashicorpCluster implements LiveCluster {
   }
 
   /** The servers confirm a change with JSON or with nothing at all. */
-  private async change(what: string, path: string, request: HttpRequest): Promise<void> {
+  private async change(what: string, path: string, request: GuardedRequest): Promise<void> {
     const { body, endpoint } = await this.askAny(what, path, request, 'possible');
     if (!['', 'null'].includes(body.trim()) && parseAnswer(body) === null)
       throw toForeignAnswer(what, endpoint, this.product, 'possible');
@@ -495,13 +495,14 @@ export class HashicorpCluster implements LiveCluster {
   private askAny(
     what: string,
     path: string,
-    { timeoutMs, ...call }: HttpRequest,
+    { timeoutMs, beforeSend, ...call }: GuardedRequest,
     effect: Effect,
     also: readonly number[] = [],
   ): Promise<Answer> {
     const mayTryNext = (failure: unknown): boolean => failure instanceof UnreachableError;
     const options = { timeoutMs, isRead: effect === 'none', mayTryNext, chooseFailure: mostUsefulFailure };
     return askInTurn(this.bestFirst, options, async (endpoint, turn) => {
+      beforeSend?.();
       const answer = await this.ask(endpoint, what, path, { ...call, signal: toSignal(turn) }, effect);
       if ((answer.status >= 200 && answer.status < 300) || also.includes(answer.status)) return { ...answer, endpoint };
       throw toHttpFailure(answer, what, this.product, effect, { ...call, path });
@@ -520,6 +521,8 @@ export class HashicorpCluster implements LiveCluster {
     });
   }
 }
+
+type GuardedRequest = HttpRequest & Pick<ChangeOptions, 'beforeSend'>;
 
 /** Returns a function that gives the rest of the timeout. */
 function startTimeout(timeoutMs: number): () => CallOptions {

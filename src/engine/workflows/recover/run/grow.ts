@@ -12,12 +12,12 @@ import { unfinishedJournal } from '../../../sites/data/change.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { HostError } from '../../../sites/host.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
-import { markSilent } from '../../../live/confirm-voters.ts';
+import { listWithMajority, markSilent } from '../../../live/confirm-voters.ts';
 import { isTransient } from '../../../live/failures.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { settleAll } from '../../../system/parallel.ts';
-import { REAL_CLOCK, retry, sleep, waitUntil } from '../../../system/wait.ts';
+import { REAL_CLOCK, sleep, waitUntil } from '../../../system/wait.ts';
 import { findDependents } from '../../../operations/restart/dependents.ts';
 import { startServers } from '../../../operations/restart/start-server.ts';
 import { Rejoin, type RejoinOutcome } from '../../../operations/rejoin/rejoin.ts';
@@ -33,7 +33,6 @@ import { copyBeforeStart, listCopiedHosts, placeOn } from './given-up.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
-const CALL_MS = 5000;
 const HEAD_START_MS = 45_000;
 const SETTLE_MS = 60_000;
 /** A new leader has made its first reports after this time. */
@@ -138,14 +137,7 @@ function withCluster<T>(steps: Steps, hosts: readonly SurveyedHost[], work: (clu
   return withConnection(steps.options.access.open(hosts.map(({ server }) => server)), work);
 }
 
-/** Lists the members of a cluster that has just proved its majority. */
-function listMembers(cluster: LiveCluster): Promise<MemberList> {
-  const list = async (): Promise<MemberList> => {
-    await cluster.probe({ timeoutMs: CALL_MS });
-    return cluster.memberList({ timeoutMs: CALL_MS });
-  };
-  return retry(list, { timeoutMs: SETTLE_MS, intervalMs: 100, retryOn: isTransient });
-}
+const listMembers = (cluster: LiveCluster): Promise<MemberList> => listWithMajority(cluster, SETTLE_MS);
 
 /** Waits until a started member has caught up, and promotes it if it is a learner. */
 async function makeVoter(steps: Steps, host: SurveyedHost, members: readonly SurveyedHost[]): Promise<void> {
