@@ -36,6 +36,26 @@ export function judgeUndo(hosts: readonly UndoHost[], knownIds: readonly string[
   };
 }
 
+/**
+ * Selects the changes that other commands have made to a host since a run began. The host orders them against the run's
+ * own. Only where it cannot do the run's times count, which are by another laptop's clock.
+ * @param changes Those that are in effect on the host.
+ * @param run `seen` are the changes that an interrupted undo has found there, and has judged.
+ */
+export function listLaterChanges(
+  changes: readonly { readonly id: string; readonly at: string }[],
+  run: Readonly<{ ids: readonly string[]; seen: readonly string[]; firstAt: string; lastAt: string }>,
+): string[] {
+  // A join makes changes that the journal does not list, under ids that begin with one that it does.
+  const isOwn = ({ id }: { readonly id: string }): boolean => run.ids.some((own) => `${id}-`.startsWith(`${own}-`));
+  const [ownAt] = changes.flatMap((change) => (isOwn(change) ? change.at : [])).sort();
+  const isLater = (at: string): boolean =>
+    ownAt === undefined ? at > run.firstAt : at > ownAt || (at > run.firstAt && at <= run.lastAt);
+  return changes
+    .filter((change) => !isOwn(change) && (run.seen.length > 0 ? !run.seen.includes(change.id) : isLater(change.at)))
+    .map(({ id }) => id);
+}
+
 function isOfMember(changeId: string): boolean {
   return changeId.startsWith('member-');
 }

@@ -139,6 +139,14 @@ export function journalsOf(
   return { change: named('change'), undo: named('undo') };
 }
 
+/** The changes of a host whose undo has not begun, with their ids. */
+export function listChangesInEffect({ journals }: Listing): (HostJournal & { readonly id: string })[] {
+  return journals.flatMap((journal) => {
+    const [, id] = /^change-(.+)$/.exec(journal.name) ?? [];
+    return id === undefined || journals.some(({ name }) => name === `undo-${id}`) ? [] : { ...journal, id };
+  });
+}
+
 /** The directory on the host that holds the files that a change replaced. */
 export function keptIn({ data }: Listing, { kept }: ChangeNote): string | null {
   return kept === null ? null : path.posix.join(data.dataDir, kept);

@@ -90,6 +90,18 @@ describe('the data on a host', function () {
   this.timeout(600_000);
   useDirectories();
 
+  it('keeps its changes in order if the clock of a laptop was ahead', async () => {
+    const { now } = Date;
+    Date.now = () => now() + 3_600_000;
+    await installData(dataOn(dataDir), 'b', result).finally(() => (Date.now = now));
+    await setDataAside(dataOn(dataDir), 'a');
+    const { journals } = await listData(dataOn(dataDir));
+    assert.deepEqual(
+      journals.toSorted((a, b) => a.at.localeCompare(b.at)).map(({ name }) => name),
+      ['change-b', 'change-a'],
+    );
+  });
+
   describe('whose image may delete the data directory', () => {
     const exposed = (): HostData => ({ ...dataOn(dataDir), mayBeDeleted: true });
 

@@ -91,6 +91,12 @@ export function checkMayChange(listing: Listing, journal?: string): void {
   );
 }
 
+/** The clocks of laptops differ, so a change is never dated before one that the host already has. */
+export function timeOfNextChange({ journals }: Pick<Listing, 'journals'>): string {
+  const earlier = journals.map(({ at }) => Date.parse(at) + 1).filter(Number.isFinite);
+  return new Date(Math.max(Date.now(), ...earlier)).toISOString();
+}
+
 /** Sends what a change needs and verifies it there. The member's files stay as they are until `swap` is called. */
 export async function stageChange(listing: Listing, change: Change): Promise<StagedChange> {
   const { data, hasher } = listing;
@@ -100,7 +106,7 @@ export async function stageChange(listing: Listing, change: Change): Promise<Sta
   const keep = `${workIn(listing, home)}/${change.journal}`;
   const attempt = crypto.randomBytes(6).toString('hex');
   const note: ChangeNote = {
-    at: new Date().toISOString(),
+    at: timeOfNextChange(listing),
     kept: listing.files.length === 0 ? null : `${keep}/data`,
     only: data.only,
     walDir: data.walDir,

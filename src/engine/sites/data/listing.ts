@@ -36,6 +36,7 @@ export interface HostDirectory extends HostEntry {
 }
 
 const noteSchema = z.object({
+  /** By the operator's clock, but later than that of every earlier change on the host. */
   at: z.string(),
   /** The directory that takes the replaced files, relative to the data directory. Null if there were none. */
   kept: z.string().nullable(),

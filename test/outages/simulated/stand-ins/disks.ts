@@ -61,7 +61,12 @@ export async function swapDisk(
   await stepOn(listing.data.host, `begin ${name.split('-')[0]} of the data on`, (machine) => {
     swaps.checkMayChange(list(machine, listing.data), name);
     const [before, after] = [machine.disk, build(machine)];
-    const note = { name, plan, at: new Date().toISOString(), kept: before && keptPlace(name) };
+    const note = {
+      name,
+      plan,
+      at: swaps.timeOfNextChange({ journals: machine.swaps }),
+      kept: before && keptPlace(name),
+    };
     machine.swaps.push({ ...note, state: 'begun', leavesNoFiles: after === null, before, after });
     if (before !== null) machine.kept.push(before);
     machine.disk = { ...stage().world.emptyDisk(''), damage: 'both' };

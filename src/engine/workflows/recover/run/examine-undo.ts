@@ -1,7 +1,7 @@
-import { judgeUndo, type UndoHost, type UndoVerdict } from '../../../cluster/may-undo.ts';
+import { judgeUndo, listLaterChanges, type UndoHost, type UndoVerdict } from '../../../cluster/may-undo.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { withConnection } from '../../../live/with-connection.ts';
-import { isWrittenSince, journalsOf } from '../../../sites/data.ts';
+import { isWrittenSince, journalsOf, listChangesInEffect } from '../../../sites/data.ts';
 import { type Listing, listData } from '../../../sites/data/listing.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
@@ -44,7 +44,8 @@ async function examineHost(
     service.isRunning(),
     host.abilities.listsRunningData ? listData(data) : null,
   ]);
-  const inEffect = listing === null ? [] : listChangesInEffect(listing);
+  const changes = listing === null ? [] : listChangesInEffect(listing);
+  const inEffect = changes.map(({ id }) => id);
   const isPending = listing === null ? own.length > 0 : own.some((changeId) => isLeftToUndo(listing, changeId));
   const last = own.findLast((changeId) => inEffect.includes(changeId));
   const asked =
@@ -55,25 +56,14 @@ async function examineHost(
     asked === false ? null : unlessFailed(asked),
     listing !== null && last !== undefined && isWrittenSince(listing, last),
   ]);
-  const laterChanges = listing === null ? [] : inEffect.filter((changeId) => isLaterChange(journal, listing, changeId));
+  const seen =
+    journal.all('undoing')[0]?.found?.flatMap((each) => (each.host === host.name ? each.changeId : [])) ?? [];
+  const [firstAt = '', lastAt = ''] = [journal.lines[0]?.at, journal.lines.at(-1)?.at];
+  const laterChanges = listLaterChanges(changes, { ids: own, seen, firstAt, lastAt });
   return { name: host.name, isPending, isRunning, isWritten, laterChanges, list, inEffect };
-}
-
-function listChangesInEffect({ journals }: Listing): string[] {
-  const names = journals.map(({ name }) => name);
-  return names.flatMap((name) => /^change-(.+)$/.exec(name)?.[1] ?? []).filter((id) => !names.includes(`undo-${id}`));
 }
 
 function isLeftToUndo(listing: Listing, changeId: string): boolean {
   const { change, undo } = journalsOf(listing, changeId);
   return change !== undefined && undo?.state !== 'done';
-}
-
-/** A join makes changes that the journal does not list, under ids that begin with one that it does. */
-function isLaterChange(journal: RunJournal, listing: Listing, changeId: string): boolean {
-  if (journal.changes.some((own) => `${changeId}-`.startsWith(`${own.changeId}-`))) return false;
-  // What an interrupted undo has found was judged then.
-  const seen = journal.all('undoing')[0]?.found?.filter(({ host }) => host === listing.data.host.name) ?? [];
-  if (seen.length > 0) return !seen.some((each) => each.changeId === changeId);
-  return (journalsOf(listing, changeId).change?.at ?? '') > (journal.lines[0]?.at ?? '');
 }
