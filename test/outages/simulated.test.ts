@@ -17,8 +17,11 @@ const REGRESSIONS = [
   [6950, 'an old voter of Vault wins the node that joins the rebuilt cluster'],
   [7348, 'a run is repeated with --keep for another host than the source that it has chosen'],
   [8430, 'a majority returns beside a disk that is half swapped'],
+  [11578, 'a laptop sleeps between the last check of the lock and the removal of a voter'],
+  [12741, 'the source is lost, and the only disk that is left is of a member that the source had removed'],
   [14549, 'a forced server is started by hand before its turn to be added'],
   [16462, 'a follower stays unhealthy while another host has to be added'],
+  [18784, 'a preview finds a conflict in the middle of the recovery that a colleague runs'],
 ] as const;
 
 describe('simulated outages', () => {

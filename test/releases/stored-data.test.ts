@@ -168,7 +168,7 @@ for (const release of fs.readdirSync(FIXTURES).filter((name) => /^\d/.test(name)
 
         if (release.startsWith('0.4')) {
           it('is undone from the files of its ConfigMap', async () => {
-            const run = readRecordedRun(await readOldRecord());
+            const { run } = readRecordedRun(await readOldRecord());
             await assertUndoes(adoptRecordedRun(run as never, { hosts: [], hints: {} }, at('copy')));
           });
 

@@ -14,13 +14,7 @@ import { caseDirectories, planFiles } from '../../engine/operations/install/case
 import { RUN_JOURNAL, RunJournal } from '../../engine/workflows/recover/run/journal.ts';
 import { findRunCases, hostFlagsOfRun } from '../../engine/workflows/recover/run/run-case.ts';
 import { adoptRecordedRun, findOwnCase, readRecordedRun } from '../../engine/workflows/recover/run/shared-case.ts';
-import {
-  hostsOfRun,
-  movedOnError,
-  previewRunUndo,
-  type RunUndoReport,
-  undoRun,
-} from '../../engine/workflows/recover/run/undo.ts';
+import { movedOnError, previewRunUndo, type RunUndoReport, undoRun } from '../../engine/workflows/recover/run/undo.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { consentTo, executeFlags } from '../frame/change-command.ts';
 import { withPartialResult } from '../frame/failure.ts';
@@ -72,11 +66,11 @@ export async function openRun(flags: RunFlags): Promise<OpenedRun | null> {
   if (local === null && !namesHosts(flags)) return null;
   const isOver =
     local !== null &&
-    hostsOfRun(local).names.statefulset === undefined &&
+    hostFlagsOfRun(local).statefulset === undefined &&
     previewRunUndo(local).state === 'already-undone';
   if (isOver)
     return { journal: local, opened: null, findServers: () => Promise.resolve({ servers: [], unusable: [] }) };
-  const given = local === null ? flags : { ...hostFlagsOfRun(local, hostsOfRun(local).targets), ...withValues(flags) };
+  const given = local === null ? flags : { ...hostFlagsOfRun(local, 'all'), ...withValues(flags) };
   const opened = (await openHosts(given as LiveFlagValues)) as OpenedHosts;
   let found: ReturnType<OpenedRun['findServers']> | undefined;
   const find = () => (found ??= resultOrError(findServers(opened.hosts, opened.hints)));
@@ -104,18 +98,16 @@ async function followRun(
     if (local === null) throw found;
     return local;
   }
-  const run = readRecordedRun(await readRecords(shared === undefined ? await placesBeside(found.servers) : [shared]));
+  const { run, doubt } = readRecordedRun(
+    await readRecords(shared === undefined ? await placesBeside(found.servers) : [shared]),
+  );
   const directory = local?.caseDir ?? caseDir;
   const hasJournal = directory !== undefined && pathExists(path.join(directory, RUN_JOURNAL));
   // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
-  if (
-    run !== null &&
-    !('doubt' in run) &&
-    (!hasJournal || shared !== undefined || findOwnCase(run, directory) !== undefined)
-  )
+  if (run !== undefined && (!hasJournal || shared !== undefined || findOwnCase(run, directory) !== undefined))
     return new RunJournal(adoptRecordedRun(run, opened, directory));
   if (hasJournal) return new RunJournal(directory);
-  const reason = run !== null && 'doubt' in run ? `, because ${run.doubt}` : '';
+  const reason = doubt === undefined ? '' : `, because ${doubt}`;
   throw new UsageError(
     `no run is recorded for ${opened.names.statefulset ?? 'these hosts'}${reason}`,
     'Name the directory of the run with --case. It is on the machine on which the run was made',
@@ -193,7 +185,7 @@ export async function undoRunAnswer(
     const isBegun = error instanceof InspectorError && error.next.length === 0 && new RunJournal(caseDir).isUndoing;
     throw isBegun ? withPartialResult(error, { data: null, next: [again] }) : error;
   });
-  const hostFlags = hostFlagsOfRun(journal, hostsOfRun(journal).targets);
+  const hostFlags = hostFlagsOfRun(journal, 'all');
   const salvage = mayHaveWrites ? putBackCommand(undone, journal, hostFlags) : [];
   return answer({ ...undone, mayHaveWrites }, [command('recover run', [], hostFlags), ...salvage]);
 }

@@ -22,8 +22,8 @@ const LOST_MAJORITY: Choices = { story: parseStory('3/wipe:1,wipe:2'), events: 2
 
 const IGNORES_RECORD: Edit = [
   'engine/workflows/recover/run/follow-record.ts',
-  '  const run = readRecordedRun(records);',
-  '  if (PLANTED) return NOTHING;\n  const run = readRecordedRun(records);',
+  '  const { run, doubt } = readRecordedRun(records);',
+  '  if (PLANTED) return NOTHING;\n  const { run, doubt } = readRecordedRun(records);',
 ];
 
 export const FAULTS: readonly PlantedFault[] = [
@@ -152,8 +152,8 @@ export const FAULTS: readonly PlantedFault[] = [
     edits: [
       [
         'cli/recover/undo-run.ts',
-        "    run !== null &&\n    !('doubt' in run) &&",
-        "    !(PLANTED && hasJournal) && run !== null && !('doubt' in run) &&",
+        'if (run !== undefined && (',
+        'if (!(PLANTED && hasJournal) && run !== undefined && (',
       ],
       [
         'engine/workflows/recover/run/undo.ts',

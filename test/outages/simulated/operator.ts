@@ -71,7 +71,10 @@ export class Operator {
 
   async type(words: readonly string[]): Promise<Ended> {
     const ended = await this.run(words);
-    if (!words.includes('--execute')) return ended;
+    if (!words.includes('--execute')) {
+      if (ended.problem?.rule === 'change-running') await this.awaitOthers();
+      return ended;
+    }
     this.history.push(ended);
     if (mustWait(ended)) await this.awaitOthers();
     // A drill acts again. So does --replace, which is the way to rebuild a member that is sound.

@@ -9,7 +9,7 @@ import { fetchCopy, withNames } from '../../../sites/paths/remote-files.ts';
 import { parseHostPath } from '../../../sites/paths/host-path.ts';
 import { untilAborted } from '../../../system/wait.ts';
 import { describeStored } from '../../recover/run/restored-backup.ts';
-import type { RunBackup } from '../../recover/run/backup.ts';
+import type { RunBackup } from '../../recover/run/options.ts';
 import { readExistingCatalog } from '../../repository/catalog.ts';
 import { fetchBackup, findFlaw } from '../../repository/fetch.ts';
 import type { ObjectStore } from '../../repository/object-store.ts';

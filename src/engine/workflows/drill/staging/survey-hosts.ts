@@ -8,7 +8,7 @@ import { counted, showList } from '../../../model/measure-words.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { identifyServers } from '../../../operations/observe/probes.ts';
-import type { RunOptions } from '../../recover/run/run.ts';
+import type { RunOptions } from '../../recover/run/options.ts';
 import type { DrillFile } from '../drill-file.ts';
 import type { Scenario } from '../scenario.ts';
 import { planDrill, refuseUnhealthy } from './plan-drill.ts';

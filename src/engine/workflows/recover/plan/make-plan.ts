@@ -213,10 +213,7 @@ function requireServerId({ member }: Survey, members: readonly PlannedMember[]):
 }
 
 function randomHex(chars: number): string {
-  return crypto
-    .randomBytes(Math.ceil(chars / 2))
-    .toString('hex')
-    .slice(0, chars);
+  return crypto.randomBytes(chars).toString('hex').slice(0, chars);
 }
 
 /** The intermediate results from which the plan is assembled. */

@@ -25,8 +25,6 @@ import type { RunBackup, RunOptions } from './options.ts';
 
 const DAMAGED = 'repository-damaged';
 
-export type { RunBackup };
-
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
   if (options.drill !== undefined) return options.drill.backup;
   const { snapshot: file, repo, identity, timeline, beforeMs, until, overrides = [] } = options;

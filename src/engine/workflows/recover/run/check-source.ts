@@ -2,9 +2,10 @@
 // which its host has kept, while the other members join, so it prolongs no outage.
 import fs from 'node:fs';
 import path from 'node:path';
-import { type Key, keyToBytes } from '../../../disk/keys.ts';
+import { keyToBytes } from '../../../disk/keys.ts';
 import type { ValueCheck, ValueComparison, ValueRepair } from '../../../disk/value-check.ts';
 import { CheckFailedError, InspectorError, UnreadableError } from '../../../errors.ts';
+import { withConnection } from '../../../live/with-connection.ts';
 import { counted, showSize } from '../../../model/measure-words.ts';
 import type { RunReport } from '../../../model/run-report.ts';
 import type { SourceCheck } from '../../../model/source-check.ts';
@@ -117,7 +118,7 @@ class KeptCheck implements RunningCheck {
     } catch (cause) {
       const error = systemFailure(cause, 'before');
       if (!(error instanceof InspectorError) || !hasAnswered) throw error;
-      const keys = (found?.keys ?? []).slice(0, MAX_KEYS).map(showKey);
+      const keys = (found?.keys ?? []).slice(0, MAX_KEYS).map((key) => keyToBytes(key).toString());
       const verdict = found?.damage == null ? 'unknown' : found.findRepairs === null ? 'damaged' : 'repairable';
       return { notes, sourceCheck: { host: this.name, verdict, reason: error.message, keys } };
     } finally {
@@ -144,8 +145,7 @@ class KeptCheck implements RunningCheck {
   /** Returns the number of keys that have their true value now. A key that a client has written since stays as it is. */
   private async repair(repairs: readonly ValueRepair[]): Promise<number> {
     await this.steps.gate.confirmLock();
-    const cluster = await this.steps.options.access.open(this.hosts.map(({ server }) => server));
-    try {
+    return withConnection(this.steps.options.access.open(this.hosts.map(({ server }) => server)), async (cluster) => {
       const kv = cluster.kv();
       let count = 0;
       for (const { key: name, revision, value } of repairs) {
@@ -158,9 +158,7 @@ class KeptCheck implements RunningCheck {
         count += Number(written !== null || isTrue);
       }
       return count;
-    } finally {
-      await cluster.close();
-    }
+    });
   }
 
   private get base(): PartialCopy | null {
@@ -206,8 +204,4 @@ class KeptCheck implements RunningCheck {
   private removeCopies(): void {
     for (const place of this.places.splice(0)) fs.rmSync(place, { recursive: true, force: true });
   }
-}
-
-function showKey(key: Key): string {
-  return keyToBytes(key).toString('utf8');
 }

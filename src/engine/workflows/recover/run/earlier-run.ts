@@ -4,7 +4,7 @@ import { mayHaveFiles, provenCluster } from '../../../cluster/view.ts';
 import { UsageError } from '../../../errors.ts';
 import { findInterruptedSetAside, journalsOf } from '../../../sites/data.ts';
 import { findBlocker } from '../../../sites/data/change.ts';
-import { type HostJournal, listData } from '../../../sites/data/listing.ts';
+import { listData } from '../../../sites/data/listing.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { Course } from './course.ts';
 import { disksOf } from './disks.ts';
@@ -58,10 +58,6 @@ export async function describeHalfSwapped({ name, server }: SurveyedHost): Promi
   ];
 }
 
-async function findChange({ server }: SurveyedHost, changeId: string): Promise<HostJournal | undefined> {
-  return journalsOf(await listData(server.data), changeId).change;
-}
-
 /** Checks whether the hosts still hold what the unfinished run has built. A host that does not answer may do so. */
 export async function whyRebuildIsGone(runCase: RunCase, survey: Survey, options: RunOptions): Promise<string | null> {
   const { rebuild, changes } = runCase.journal;
@@ -70,7 +66,7 @@ export async function whyRebuildIsGone(runCase: RunCase, survey: Survey, options
   for (const { host: name, changeId } of since) {
     const host = survey.hosts.find((each) => each.name === name);
     if (host === undefined) return null;
-    const change = await findChange(host, changeId);
+    const { change } = journalsOf(await listData(host.server.data), changeId);
     if (change === undefined) continue;
     // The files of an interrupted swap cannot be read.
     if (change.state !== 'done') return null;

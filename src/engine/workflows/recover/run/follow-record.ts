@@ -3,6 +3,7 @@ import type { StatedLoss } from '../../../cluster/verdicts.ts';
 import { printable } from '../../../model/control-characters.ts';
 import { showList, showMoment } from '../../../model/measure-words.ts';
 import { type Records, refuseLaterFormat } from '../../../operations/change/records.ts';
+import { listChangesInEffect } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { type Course, hostsWith } from './course.ts';
 import type { RunJournal } from './journal.ts';
@@ -33,15 +34,14 @@ const NOTHING: Followed = { notices: [], earlierLoss: null };
 /** @param local The journal of the case that the command has chosen by itself. */
 export function followRecord(records: Records, local: RunJournal, options: RunOptions): Followed {
   refuseLaterFormat(records, 'recovery');
-  const run = readRecordedRun(records);
-  if (run === null) return NOTHING;
-  if ('doubt' in run) return local.isOpen ? NOTHING : unknownRun(run.doubt);
+  const { run, doubt } = readRecordedRun(records);
+  if (run === undefined) return doubt === undefined || local.isOpen ? NOTHING : unknownRun(doubt);
   const localId = runIdOf(local.recorded);
-  const isOther = local.isUnfinished && localId !== run.runId;
+  const isOther = local.isUnfinished && localId !== run.id;
   const isOvertaken = isOther && run.replaces.includes(localId ?? '');
   // This command's run could not be recorded.
   const isUnknown = isOther && !isOvertaken;
-  const isTied = isUnknown && run.isUnfinished && local.generation === run.generation;
+  const isTied = isUnknown && run.isOpen && local.generation === run.generation;
   // To continue one of two runs that know nothing of each other would make the other one's cluster the old one.
   const rival = records.doubts.recovery ?? (isTied ? `${operatorsOf(run)} has begun another one` : null);
   if (rival !== null) {
@@ -49,7 +49,7 @@ export function followRecord(records: Records, local: RunJournal, options: RunOp
       'Two recoveries know nothing of each other. This continues yours. To choose between them, add --case <new directory>.';
     return { ...unknownRun(rival), notices: local.isOpen ? [notice] : [] };
   }
-  if (isUnknown && (local.generation > run.generation || !run.isUnfinished)) return NOTHING;
+  if (isUnknown && (local.generation > run.generation || !run.isOpen)) return NOTHING;
 
   const followed = followRun(run, records, local, options);
   if (!isOvertaken) return followed;
@@ -64,31 +64,27 @@ function followRun(run: RecordedRun, records: Records, local: RunJournal, option
   const own = findOwnCase(run, caseDir);
   if (own !== undefined && isUpToDate(own, run))
     return own.caseDir === local.caseDir || !own.isUnfinished ? NOTHING : { ...NOTHING, directory: own.caseDir };
-  if (own === undefined && !run.isUnfinished) return NOTHING;
+  if (own === undefined && !run.isOpen) return NOTHING;
   // On hosts, a new case has always begun a new run. Anywhere, it is the way past what cannot be finished.
   const isStuck = run.lines.some(({ event }) => event === 'undoing') || isOldRun(run.lines);
   if (own === undefined && caseDir !== undefined && (records.places[0]?.isShared !== true || isStuck))
     return leftUnfinished(run, records);
   const directory = adoptRecordedRun(run, options, caseDir);
-  if (!run.isUnfinished) return { ...NOTHING, directory: caseDir ?? chooseCase(hosts) };
+  if (!run.isOpen) return { ...NOTHING, directory: caseDir ?? chooseCase(hosts) };
   const notices = own === undefined ? [`This continues the run that ${describeBeginning(run)}.`] : [];
   return { directory, notices, earlierLoss: null };
 }
 
-function operatorsOf({ lines }: RecordedRun): string {
-  return printable(showList([...new Set(lines.flatMap((line) => (line.event === 'confirmed' ? line.by : [])))]));
-}
+const operatorsOf = ({ operators }: RecordedRun): string => printable(showList(operators));
+const describeBeginning = (run: RecordedRun): string =>
+  `${operatorsOf(run)} began on ${printable(showMoment(run.startedAt))}`;
 
-function describeBeginning(run: RecordedRun): string {
-  return `${operatorsOf(run)} began on ${printable(showMoment(run.lines[0]?.at ?? ''))}`;
-}
-
-function leftUnfinished(run: RecordedRun, { found, doubts }: Records): Followed {
+function leftUnfinished(run: RecordedRun, { doubts }: Records): Followed {
   const notices = [
     `The run that ${describeBeginning(run)} is unfinished. This is a new one. To continue that run, leave out --case.`,
   ];
   if (!run.lines.some(({ event }) => event === 'rebuilt')) return { notices, earlierLoss: null };
-  const stated = doubts.recovery === undefined ? found.recovery?.loss : null;
+  const stated = doubts.recovery === undefined ? run.loss : null;
   if (stated == null) return { ...unknownRun('its record does not say'), notices };
   const lines = stated.lines.map((line) => `The unfinished recovery has stated: ${printable(line)}`);
   return { notices, earlierLoss: stated.verdict === 'none' ? null : { verdict: stated.verdict, lines } };
@@ -112,13 +108,8 @@ export async function findUnrecordedRebuild(
   const isGrowing = other === undefined && course.voters === 1 && hostsWith(course, 'rejoin', 'join').length > 0;
   if (only === undefined || !isGrowing || !only.server.host.abilities.listsRunningData) return null;
   if (journal.isOpen || records.found.recovery !== undefined) return null;
-  const { journals } = await listData(only.server.data);
-  const installed = journals.find(
-    ({ name, leavesNoFiles, plan }) =>
-      name.startsWith('change-') &&
-      (leavesNoFiles === false || plan !== null) &&
-      !journals.some((each) => each.name === name.replace('change-', 'undo-')),
-  );
+  const changes = listChangesInEffect(await listData(only.server.data));
+  const installed = changes.find(({ leavesNoFiles, plan }) => leavesNoFiles === false || plan !== null);
   if (installed === undefined) return null;
   return unknownRun(`${only.name} got new data on ${printable(showMoment(installed.at))}, and has no record of that`)
     .earlierLoss;

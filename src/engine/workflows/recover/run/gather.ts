@@ -3,11 +3,10 @@ import { productNamed, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { machineOf } from '../../../sites/containers/container-host.ts';
 import type { Host } from '../../../sites/host.ts';
 import { listOverrides } from './attestation.ts';
-import type { RunBackup } from './backup.ts';
 import type { BackupFacts, CourseFacts, HostHistory, RunFacts } from '../../../cluster/situation/facts.ts';
 import { listGivenUp } from './given-up.ts';
 import type { RunJournal } from './journal.ts';
-import type { RunOptions } from './options.ts';
+import type { RunBackup, RunOptions } from './options.ts';
 import { describePoint, targetOf } from './target.ts';
 import type { RunCase } from './run-case.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
@@ -87,8 +86,8 @@ function describeRun(journal: RunJournal, { survey, options, runCase }: Sources)
     wasUnseen: journal.wasUnseen(host),
     isRenewed: rebuild?.host === host || joined.includes(host),
     isGivenUp: givenUp.some((each) => each.host === host && !each.isKept && each.entries?.isCommitted === true),
-    failedStart: journal.failedStart(host),
-    ...(journal.hasFailedStepDown(host) && { hasFailedStepDown: true }),
+    failedStart: journal.failureOf('start', host),
+    ...(journal.failureOf('step-down', host) !== null && { hasFailedStepDown: true }),
   });
   return {
     caseDir: journal.caseDir,

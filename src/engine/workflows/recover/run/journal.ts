@@ -218,16 +218,10 @@ export class RunJournal {
     return { host, changeId, stage: after.has('set-aside') ? 'joining' : 'setting-aside' };
   }
 
-  /** Why the last step on a host has failed, if that was a start. */
-  failedStart(host: string): string | null {
+  /** Why the last step on a host has failed, if it was this one. */
+  failureOf(step: RunStep, host: string): string | null {
     const last = this.sinceRebuild('step-ended').findLast((line) => line.host === host);
-    return last?.step === 'start' && last.status === 'failed' ? last.detail : null;
-  }
-
-  /** Whether the last step on a host was a request to give up the leadership, and has failed. */
-  hasFailedStepDown(host: string): boolean {
-    const last = this.sinceRebuild('step-ended').findLast((line) => line.host === host);
-    return last?.step === 'step-down' && last.status === 'failed';
+    return last?.step === step && last.status === 'failed' ? last.detail : null;
   }
 
   /** Whether this host has not been added since the rebuild, so that it may hold the data of the old cluster. */

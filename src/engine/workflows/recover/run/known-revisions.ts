@@ -6,26 +6,22 @@ import type { Records } from '../../../operations/change/records.ts';
 import { countsRevisions } from '../../../products/index.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { listStoredRevisions } from '../../repository/history/revisions.ts';
-import type { Course } from './course.ts';
+import { type Course, names } from './course.ts';
 import { disksOf } from './disks.ts';
-import type { JournalLine, RunJournal } from './journal.ts';
+import type { RunJournal } from './journal.ts';
 import type { HostsPick } from './ranking.ts';
-import { findRunCases } from './run-case.ts';
+import { findRunCases, isRunOn } from './run-case.ts';
 import { readRecordedRun } from './shared-case.ts';
 import type { Steps } from './steps.ts';
 
 /** The revisions at which earlier runs on these hosts have continued, also those that were undone. */
 export function listRecordedRevisions(hosts: readonly HostFacts[], journal: RunJournal, records: Records): number[] {
-  const recorded = readRecordedRun(records);
-  const isHere = (line: JournalLine): boolean =>
-    line.event === 'confirmed' && line.preview.hosts.some(({ host }) => hosts.some(({ name }) => name === host));
-  const linesOf = (each: RunJournal): JournalLine[] => [...each.earlier, ...each.recorded];
+  const linesOf = ({ earlier, recorded }: RunJournal) => [...earlier, ...recorded];
+  const others = orElse(() => findRunCases({ skipsDamaged: true }), []).map(linesOf);
   return [
     linesOf(journal),
-    recorded !== null && 'lines' in recorded ? recorded.lines : [],
-    ...orElse(() => findRunCases({ skipsDamaged: true }), [])
-      .map(linesOf)
-      .filter((lines) => lines.some(isHere)),
+    readRecordedRun(records).run?.lines ?? [],
+    ...others.filter((lines) => isRunOn(lines, names(hosts))),
   ].flatMap((lines) => lines.flatMap((line) => (line.event === 'rebuild' && line.rebuild.from.revision) || []));
 }
 

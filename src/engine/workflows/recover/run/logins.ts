@@ -6,8 +6,7 @@ import type { RunningCopy } from '../../../live/servers/rehearsal.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { openSnapshot, verifyOne } from '../../../operations/snapshot/one-snapshot.ts';
-import type { RunBackup } from './backup.ts';
-import type { RunOptions } from './options.ts';
+import type { RunBackup, RunOptions } from './options.ts';
 
 type DataFacts = Pick<CredentialFacts, 'backup' | 'copyEndpoint'>;
 

@@ -2,6 +2,7 @@
 import { withRecordedRemoval } from '../../../cluster/changes.ts';
 import { provenCluster } from '../../../cluster/view.ts';
 import { findMember, groupClusters } from '../../../cluster/situation/members.ts';
+import { RefusedError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import type { MemberList } from '../../../live/member-list.ts';
 import { withConnection } from '../../../live/with-connection.ts';
@@ -16,22 +17,27 @@ import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { Survey } from './survey.ts';
 
-/** The changes that are running or unfinished, as sentences. An unfinished recovery is continued, and is left out. */
+/**
+ * The changes that are running or unfinished, as sentences. An unfinished recovery is continued, and is left out.
+ * `busy` takes the place of a conflict, which may be only a step of the running change.
+ */
 export async function describeOtherChanges(
   records: Records,
   { hosts }: Survey,
   { access, within }: RunOptions,
   hasLock: boolean,
-): Promise<string[]> {
-  if (within !== undefined) return [];
+): Promise<{ notices: string[]; busy?: RefusedError }> {
+  if (within !== undefined) return { notices: [] };
   const serving = hosts.filter((host) => provenCluster(host) !== null).map(({ server }) => server);
   const list = groupClusters(hosts)[0]?.list ?? null;
   const sight = { list, connection: {}, hasLock, isOwn: ({ kind }: { kind: string }) => kind === 'recovery' };
   const others = { ...records, doubts: { ...records.doubts, recovery: undefined } };
-  const { findings } = await (hasLock || serving.length === 0
+  const { findings, isRunning } = await (hasLock || serving.length === 0
     ? findOtherChanges(others, { ...sight, cluster: null })
     : withConnection(access.open(serving), (cluster) => findOtherChanges(others, { ...sight, cluster })));
-  return [...findings.map(({ message }) => asSentence(message)), ...describeRetired(records, hosts, list)];
+  const notices = [...findings.map(({ message }) => asSentence(message)), ...describeRetired(records, hosts, list)];
+  const hint = 'That may be a step of the running change. Wait until it has ended, and run this command again';
+  return { notices, ...(isRunning && { busy: new RefusedError('change-running', findings[0]?.message ?? '', hint) }) };
 }
 
 /** The run adds every host that is named, and an operator who has just removed a member still names its host. */

@@ -167,13 +167,8 @@ function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }:
 
 /** A rehearsal on the host needs the program of a container, which can be read only while it runs. */
 async function keepServerProgram({ server, isRunning }: SurveyedHost, { dataOnHosts, rehearsal }: RunOptions) {
-  if (
-    dataOnHosts === true &&
-    rehearsal !== undefined &&
-    isRunning &&
-    server.host.abilities.hasServerProgram &&
-    needsKeptProgram(server)
-  )
+  const isNeeded = dataOnHosts === true && rehearsal !== undefined && needsKeptProgram(server);
+  if (isNeeded && isRunning && server.host.abilities.hasServerProgram)
     await keepProgram(server, await listData(server.data));
 }
 
@@ -378,7 +373,7 @@ async function buildRestored(
     replaced: describeReplaced(course, pick),
     isKubernetes: report.kubernetes !== undefined,
     ...(stored && { backup: describeRestored(stored, report, course.replay) }),
-    notes: [...describeRestore(report), ...describeRestoreEffects(source)],
+    notes: [...describeAlarms(report), ...describeNeeds(snapshot), ...describeRestoreEffects(source)],
   };
 }
 
@@ -417,10 +412,6 @@ export function describeRestoreEffects({ server: { product } }: SurveyedHost): s
   return (product.recovery.restoreEffects ?? []).map(
     (effect) => `The restored ${product.title} affects other systems. ${effect}.`,
   );
-}
-
-function describeRestore(report: RestoreReport): string[] {
-  return [...describeAlarms(report), ...describeNeeds(report.snapshot)];
 }
 
 async function verifyRestore(cluster: LiveCluster, revision: number | null): Promise<CheckLine[]> {

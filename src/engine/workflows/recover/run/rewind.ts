@@ -7,9 +7,9 @@ import { showTime } from '../../../model/measure-words.ts';
 import type { RestoreTarget, RunReport } from '../../../model/run-report.ts';
 import type { Records } from '../../../operations/change/records.ts';
 import { orElse } from '../../../system/or-else.ts';
-import type { JournalLine, RunJournal } from './journal.ts';
+import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
-import { continueRunCommand, findRunCases, undoRunCommand } from './run-case.ts';
+import { continueRunCommand, findRunCases, isRunOn, undoRunCommand } from './run-case.ts';
 import { readRecordedRun, runIdOf } from './shared-case.ts';
 import { describePoint, targetOf } from './target.ts';
 
@@ -75,7 +75,10 @@ export function judgeRepetition(
   const first = { confirm: preview.confirm, discarded: [] };
   const isContinued = journal.isOpen && describePoint(journal.binding?.target) !== null;
   if (preview.rewind === undefined || isContinued) return first;
-  const lines = findLastRun(preview, journal, records);
+  // The cases on this machine count only where nothing could be recorded beside the servers.
+  const hosts = preview.hosts.map(({ host }) => host);
+  const findCase = () => [journal, ...orElse(findRunCases, [])].find(({ recorded }) => isRunOn(recorded, hosts));
+  const lines = readRecordedRun(records).run?.lines ?? findCase()?.recorded ?? [];
   const runId = runIdOf(lines);
   if (runId === undefined) return first;
   const rebuiltAt = lines.findLast(({ event }) => event === 'rebuilt')?.at;
@@ -87,15 +90,4 @@ export function judgeRepetition(
     ? [`The cluster was already rebuilt at ${showTime(rebuiltAt)}. Every write since then is discarded as well.`]
     : [];
   return { confirm: crypto.hash('sha256', runId).slice(0, WORD_CHARS), discarded };
-}
-
-/** The cases on this machine count only where nothing could be recorded beside the servers. */
-function findLastRun({ hosts }: RunReport, journal: RunJournal, records: Records): readonly JournalLine[] {
-  const recorded = readRecordedRun(records);
-  if (recorded !== null && 'lines' in recorded) return recorded.lines;
-  const isHere = (each: RunJournal): boolean =>
-    each
-      .all('confirmed')
-      .some(({ preview }) => preview.hosts.some(({ host }) => hosts.some((row) => row.host === host)));
-  return [journal, ...orElse(findRunCases, [])].find(isHere)?.recorded ?? [];
 }

@@ -8,7 +8,8 @@ import { REAL_FILES } from '../../../system/file-ops.ts';
 import { unwritableError } from '../../../operations/steps/unwritable.ts';
 import { REAL_WORLD } from '../../../operations/install/world.ts';
 import { caseDirectories, planFiles } from '../../../operations/install/case/case-files.ts';
-import { RUN_JOURNAL, RunJournal } from './journal.ts';
+import { names } from './course.ts';
+import { type JournalLine, RUN_JOURNAL, RunJournal } from './journal.ts';
 import { InspectorError } from '../../../errors.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { orElse } from '../../../system/or-else.ts';
@@ -82,15 +83,18 @@ export function undoRunCommand(caseDir: string): Command {
   return command('recover undo', [], { case: caseDir });
 }
 
-/** The flags that name the hosts of a run. @param targets Those of all its commands, if it has had several. */
-export function hostFlagsOfRun(journal: RunJournal, targets?: readonly string[]) {
-  const last = journal.all('confirmed').at(-1);
-  const { hints = {}, names = {} } = last ?? {};
+/** The flags that name the hosts of the last command of a run, or those of all its commands. */
+export function hostFlagsOfRun(journal: RunJournal, commands: 'last' | 'all' = 'last') {
+  const confirmed = journal.all('confirmed').slice(commands === 'last' ? -1 : 0);
+  const { hints = {}, names: named = {} } = confirmed.at(-1) ?? {};
+  const rows = confirmed.flatMap(({ preview, targets }) =>
+    preview.hosts.map(({ host }, at) => [host, targets[at] ?? host] as const),
+  );
+  const targets = new Map(rows.filter(([, target]) => target !== '')).values();
   return {
-    ...names,
+    ...named,
     host: undefined,
-    ...(names.statefulset === undefined &&
-      flagsOfTargets((targets ?? last?.targets ?? []).filter((target) => target !== ''))),
+    ...(named.statefulset === undefined && flagsOfTargets([...targets])),
     from: hints.from,
     'service-stop': hints.serviceStop,
     'service-start': hints.serviceStart,
@@ -124,20 +128,23 @@ export function findRunCases({ skipsDamaged = false } = {}): RunJournal[] {
     .sort((a, b) => beganAt(b).localeCompare(beganAt(a)));
 }
 
+export function isRunOn(lines: readonly JournalLine[], hosts: readonly string[]): boolean {
+  return lines.some(
+    (line) => line.event === 'confirmed' && line.preview.hosts.some(({ host }) => hosts.includes(host)),
+  );
+}
+
 /**
  * Returns the case of an unfinished run on one of these hosts, or else one that holds no earlier incident. It is named
  * after a host, because the cluster id is known only after data has been copied into it.
  */
 export function chooseCase(hosts: readonly Host[]): string {
-  const names = hosts.map(({ name }) => name);
-  const last = findRunCases({ skipsDamaged: true }).find((journal) =>
-    journal.all('confirmed').some(({ preview }) => preview.hosts.some(({ host }) => names.includes(host))),
-  );
+  const last = findRunCases({ skipsDamaged: true }).find(({ recorded }) => isRunOn(recorded, names(hosts)));
   return last?.isUnfinished === true ? last.caseDir : unusedCase(hosts);
 }
 
 export function unusedCase(hosts: readonly Host[]): string {
-  const [first] = hosts.map(({ name }) => name).sort();
+  const [first] = names(hosts).sort();
   const stem = `case-${first?.replaceAll(/[^A-Za-z0-9._-]/g, '-')}`;
   for (let number = 1; ; number += 1) {
     const directory = number === 1 ? stem : `${stem}.${number}`;

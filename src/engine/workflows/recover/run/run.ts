@@ -11,7 +11,7 @@ import type { RunReport } from '../../../model/run-report.ts';
 import { caseDirectories } from '../../../operations/install/case/case-files.ts';
 import type { Replay } from '../../../operations/replay/plan.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
-import { openBackup, type RunBackup } from './backup.ts';
+import { openBackup } from './backup.ts';
 import { describeReturnedVoters } from './block-voters.ts';
 import { beginSourceCheck, describeOpenCheck, type RunningCheck } from './check-source.ts';
 import { type Chosen, chooseCourse } from './choose.ts';
@@ -33,7 +33,7 @@ import { findLeftDrill, NO_DRILL } from './left-drill.ts';
 import { growCluster } from './grow.ts';
 import { refuseOldRun } from './old-case.ts';
 import { awaitReadyPods, withPodStates } from './on-orchestrator.ts';
-import type { RunOptions } from './options.ts';
+import type { RunBackup, RunOptions } from './options.ts';
 import { rebuildCluster } from './rebuild.ts';
 import { incidentReport, keepReport, previewCourse, readIncident } from './report.ts';
 import { recordInRepository } from './restored-backup.ts';
@@ -45,8 +45,6 @@ import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
 import { onReachable, type Survey, type SurveyedHost, surveyHosts } from './survey.ts';
 import { isRewind, targetOf } from './target.ts';
-
-export type { RunOptions };
 
 /** How long a host may take to say whether its server runs, after a step has failed. */
 const OBSERVE_MS = 8000;
@@ -198,7 +196,7 @@ class Run {
     });
     const survey = { ...seen, hosts: seen.hosts.map(this.leftDrill.afterwards) };
     const isLocked = this.change !== null;
-    const [chosen, others] = await Promise.all([
+    const [chosen, { notices: others, busy }] = await Promise.all([
       this.choose(survey),
       describeOtherChanges(this.records, survey, options, isLocked),
     ]);
@@ -207,7 +205,8 @@ class Run {
     this.earlierLoss ??= await findUnrecordedRebuild(decided, journal, this.records);
     const notices = [...this.leftDrill.notices, ...others, ...this.notices, ...describeOldRun(journal, new Date())];
     const recordedRevisions = listRecordedRevisions(survey.hosts, journal, this.records);
-    const course = { ...decided, recordedRevisions, risks: [...notices, ...decided.risks, ...forecast.warnings] };
+    const risks = [...notices, ...decided.risks, ...forecast.warnings];
+    const course = { ...decided, recordedRevisions, risks, conflict: decided.conflict && (busy ?? decided.conflict) };
     const drafted = {
       ...previewCourse({ course, forecast }, survey, journal, options),
       ...describeOpenCheck(journal, survey),
@@ -227,15 +226,11 @@ class Run {
     this.records = await readRecords(await placesBeside(hosts.map(({ server }) => server)));
     if (options.within === undefined) {
       this.runCase.close();
-      const { directory, isOvertaken, notices, earlierLoss } = followRecord(
-        this.records,
-        this.runCase.journal,
-        options,
-      );
-      if (directory !== undefined) this.runCase = new RunCase(directory);
-      if (isOvertaken) this.runCase.abandon();
-      for (const notice of notices) this.notices.add(notice);
-      this.earlierLoss = earlierLoss;
+      const followed = followRecord(this.records, this.runCase.journal, options);
+      if (followed.directory !== undefined) this.useCase(followed.directory);
+      if (followed.isOvertaken) this.runCase.abandon();
+      for (const notice of followed.notices) this.notices.add(notice);
+      this.earlierLoss = followed.earlierLoss;
     }
     const { journal, directory } = this.runCase;
     if (journal.isUndoing && journal.all('undoing').at(-1)?.isDataBack === true) {
@@ -279,12 +274,14 @@ class Run {
     this.notices.add(
       `The unfinished run in ${runCase.directory} is closed, because its cluster has got all its members since. This is a new run.`,
     );
-    if (options.caseDir !== undefined) runCase.abandon();
-    else {
-      runCase.close();
-      this.runCase = new RunCase(unusedCase(options.hosts));
-    }
+    if (options.caseDir === undefined) this.useCase(unusedCase(options.hosts));
+    else runCase.abandon();
     return true;
+  }
+
+  private useCase(directory: string): void {
+    this.runCase.close();
+    this.runCase = new RunCase(directory);
   }
 
   /** Begins a new case if there is a reason to. The old one stays as it is, because a disk may only be unmounted. */
@@ -297,8 +294,7 @@ class Run {
         'Check that the data disks are mounted. For a new incident, name a new directory with --case',
       );
     this.notices.add(`The ${problem}. This is a new run. If a data disk is only unmounted, mount it first.`);
-    this.runCase.close();
-    this.runCase = new RunCase(unusedCase(this.options.hosts));
+    this.useCase(unusedCase(this.options.hosts));
     return true;
   }
 

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { DriftError, UsageError } from '../../../errors.ts';
-import { REWIND } from '../../../model/change-record.ts';
+import { type ChangeRecord, REWIND } from '../../../model/change-record.ts';
 import type { Intent } from '../../../operations/change/change.ts';
 import { followJournal, hasAllLines, readJournal } from '../../../operations/change/journal.ts';
 import { type Records, refuseLaterFormat } from '../../../operations/change/records.ts';
@@ -37,20 +37,8 @@ const FIELDS = new Map<string, z.ZodType>(
 );
 const LINE = z.custom<JournalLine>((line) => FIELDS.get((line as JournalLine).event)?.safeParse(line).success ?? true);
 
-/** The last run that is recorded beside the servers. */
-export interface RecordedRun {
-  readonly runId: string;
-  readonly lines: readonly JournalLine[];
-  readonly files: ReadonlyMap<string, string>;
-  /** Whether the run or its undo has to be continued. */
-  readonly isUnfinished: boolean;
-  /** The runs that it has taken the place of. */
-  readonly replaces: readonly string[];
-  readonly generation: number;
-}
-
-/** How this operator has named the hosts. */
-export type Naming = Pick<RunOptions, 'hosts' | 'names' | 'hints'>;
+/** The last run that is recorded beside the servers. `isOpen` is set if the run or its undo has to be continued. */
+export type RecordedRun = Omit<ChangeRecord, 'lines'> & { readonly lines: readonly JournalLine[] };
 
 /** What the record of a run says about it. The journal goes on growing. */
 export function describeRun(journal: RunJournal, members: readonly string[] = []): Intent {
@@ -80,24 +68,22 @@ function withoutCommands(line: JournalLine): JournalLine {
   return line.event === 'confirmed' ? { ...line, hints: { kind: line.hints.kind } } : line;
 }
 
-/** Returns the run, or else why it is not known whether there is one. Null if there is none. */
-export function readRecordedRun(records: Records): RecordedRun | { readonly doubt: string } | null {
-  const [{ recovery: record }, { recovery: doubt }] = [records.found, records.doubts];
-  if (record === undefined) return doubt === undefined ? null : { doubt };
-  const files = new Map(Object.entries(record.files));
+/** Without a run, `doubt` says why it is not known whether there is one. */
+export function readRecordedRun(records: Records): { run?: RecordedRun; doubt?: string | undefined } {
+  const record = records.found.recovery;
+  if (record === undefined) return { doubt: records.doubts.recovery };
   const lines = readJournal(record, records, LINE) ?? [];
-  const runId = runIdOf(lines);
-  if (runId === undefined || !planNames(lines).every((name) => PLAN_NAME.test(name) && files.has(name)))
+  const id = runIdOf(lines);
+  if (id === undefined || !planNames(lines).every((name) => PLAN_NAME.test(name) && name in record.files))
     return { doubt: 'its record is damaged' };
   const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
-  const isUnfinished = !has('undone') && (has('undoing') || !has('done'));
-  return { runId, lines, files, isUnfinished, replaces: record.replaces, generation: record.generation };
+  return { run: { ...record, id, lines, isOpen: !has('undone') && (has('undoing') || !has('done')) } };
 }
 
 /** The case on this machine that holds this run, if there is one. */
-export function findOwnCase({ runId }: RecordedRun, caseDir: string | undefined): RunJournal | undefined {
+export function findOwnCase({ id }: RecordedRun, caseDir: string | undefined): RunJournal | undefined {
   const cases = caseDir === undefined ? findRunCases({ skipsDamaged: true }) : [new RunJournal(caseDir)];
-  return cases.find(({ recorded }) => runIdOf(recorded) === runId);
+  return cases.find(({ recorded }) => runIdOf(recorded) === id);
 }
 
 export function isUpToDate({ recorded }: RunJournal, { lines }: RecordedRun): boolean {
@@ -110,7 +96,7 @@ export function isUpToDate({ recorded }: RunJournal, { lines }: RecordedRun): bo
  */
 export function adoptRecordedRun(
   run: RecordedRun,
-  { hosts, names, hints }: Naming,
+  { hosts, names, hints }: Pick<RunOptions, 'hosts' | 'names' | 'hints'>,
   caseDir: string | undefined,
 ): string {
   const own = findOwnCase(run, caseDir);
@@ -128,35 +114,30 @@ export function adoptRecordedRun(
     const { from, serviceStop, serviceStart, kind = line.hints.kind } = hints;
     return { ...line, targets, names: names ?? {}, hints: { from, serviceStop, serviceStart, kind } };
   });
-  const directory = own?.caseDir ?? caseDir ?? unusedCase(hosts);
-  writeCase(directory, [...(own?.earlier ?? []), ...adopted], run.files);
+  const runCase = new RunCase(own?.caseDir ?? caseDir ?? unusedCase(hosts));
+  const directory = runCase.open();
+  try {
+    for (const [name, content] of Object.entries(run.files))
+      if (PLAN_NAME.test(name)) replaceDurably(REAL_FILES, path.join(directory, name), content, 0o600);
+    runCase.journal.replace([...(own?.earlier ?? []), ...adopted]);
+  } finally {
+    runCase.close();
+  }
   return directory;
 }
 
 /** @throws {DriftError} If another operator has gone on with this run since its case was brought up to date. */
 export function refuseNewerRecord(records: Records, journal: RunJournal): void {
   refuseLaterFormat(records, 'recovery');
-  const run = readRecordedRun(records);
-  if (run === null || 'doubt' in run || hasAllLines(journal.recorded, run.lines)) return;
+  const { run } = readRecordedRun(records);
+  if (run === undefined || hasAllLines(journal.recorded, run.lines)) return;
   // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
-  if (run.runId !== runIdOf(journal.recorded) && records.places[0]?.isShared !== true) return;
+  if (run.id !== runIdOf(journal.recorded) && records.places[0]?.isShared !== true) return;
   throw new DriftError(
     'hosts-changed',
     'the record beside the servers has changed since the preview, so somebody else has worked on this cluster',
     'Nothing was changed. Run the command again to see the new preview',
   );
-}
-
-function writeCase(directory: string, lines: readonly JournalLine[], files: ReadonlyMap<string, string>): void {
-  const runCase = new RunCase(directory);
-  runCase.open();
-  try {
-    for (const [name, content] of files)
-      if (PLAN_NAME.test(name)) replaceDurably(REAL_FILES, path.join(directory, name), content, 0o600);
-    runCase.journal.replace(lines);
-  } finally {
-    runCase.close();
-  }
 }
 
 function planNames(lines: readonly JournalLine[]): string[] {

@@ -9,7 +9,6 @@ import { Change } from '../../../operations/change/change.ts';
 import type { Gate, Permit } from '../../../operations/change/gate.ts';
 import { readRecords } from '../../../operations/change/records.ts';
 import { examineUndo } from './examine-undo.ts';
-import type { HostNames } from '../../../sites/named-hosts.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
@@ -73,18 +72,6 @@ export interface UndoRunOptions {
   readonly onWarning?: (text: string) => void;
 }
 
-/** The hosts and hints that the runs of an incident were given. */
-export function hostsOfRun(journal: RunJournal): { targets: string[]; hints: ServerHints; names: HostNames } {
-  const confirmed = journal.all('confirmed');
-  const byName = new Map(
-    confirmed
-      .flatMap(({ preview, targets }) => preview.hosts.map(({ host }, at) => [host, targets[at] ?? host] as const))
-      .filter(([, target]) => target !== ''),
-  );
-  const { hints = {}, names = {} } = confirmed.at(-1) ?? {};
-  return { targets: [...byName.values()], hints, names };
-}
-
 /** @throws {RefusedError} `no-way-back`, if the run changed the members of a cluster that kept its majority. */
 export function previewRunUndo(journal: RunJournal): RunUndoReport {
   const confirmed = journal.all('confirmed');
@@ -145,6 +132,7 @@ export async function undoRun(options: UndoRunOptions): Promise<RunUndoReport> {
   const { caseDir, hosts, within, onWarning: warn } = options;
   const runCase = new RunCase(caseDir);
   runCase.open();
+  let own: Change | undefined;
   try {
     const { journal } = runCase;
     if (journal.lines.length === 0)
@@ -158,21 +146,12 @@ export async function undoRun(options: UndoRunOptions): Promise<RunUndoReport> {
         'Name all its hosts',
       );
     const touched = hosts.filter(({ name }) => preview.hosts.some(({ host }) => host === name));
-    const change =
-      within ??
-      (await Change.begin({ command: 'recover undo', kind: 'recovery', hosts: touched, lock: 'strict', warn }));
-    try {
-      return {
-        ...preview,
-        state: 'undone',
-        changed: true,
-        hosts: await putBack(journal, preview, touched, change, options),
-      };
-    } finally {
-      if (within === undefined) await change.release();
-    }
+    const request = { command: 'recover undo', kind: 'recovery', hosts: touched, lock: 'strict', warn } as const;
+    const undone = await putBack(journal, preview, touched, within ?? (own = await Change.begin(request)), options);
+    return { ...preview, state: 'undone', changed: true, hosts: undone };
   } finally {
     runCase.close();
+    await own?.release();
   }
 }
 

@@ -159,13 +159,13 @@ function judge(
   return isUnasked ? { doubt: `No other host could try a connection to ${host}. ${check}` } : {};
 }
 
-/** The part of a survey that says who can be asked about whom. */
-interface Seen {
-  readonly hosts: readonly SeenHost[];
-  readonly missing: readonly HostError[];
-}
-
-export function witnessesIn({ hosts, missing }: Seen): Witnesses {
+export function witnessesIn({
+  hosts,
+  missing,
+}: {
+  hosts: readonly SeenHost[];
+  missing: readonly HostError[];
+}): Witnesses {
   const answering = hosts.map(({ server }) => server.host);
   return new Witnesses(answering, missing, hosts[0]?.identity.address);
 }
