@@ -297,7 +297,7 @@ const BESIDE_GATE: Readonly<Record<string, number>> = {
 
 /** Begins a change, holds its gate, or takes steps that only the holder of one may take. */
 const STEERS =
-  /\bChange\.(?:begin|during)\(|\/change\/(?:change|gate)\.ts'|\bgate[.:]\S|\.gate\b|\b(?:whileLocked|runUpgrade|runMembership|applyCures|stepDown)\(/;
+  /\bChange\.begin\(|\/change\/(?:change|gate)\.ts'|\bgate[.:]\S|\.gate\b|\b(?:whileLocked|runUpgrade|runMembership|applyCures|stepDown)\(/;
 
 const SWAPS_DATA = /\b(?:setDataAside|installData|undoDataChange|finishInterruptedChange|applyOnHost)\(/;
 

@@ -13,6 +13,8 @@ export interface CallOptions {
   readonly timeoutMs: number;
   /** Multiplies the time that each member gets for its status, after this process was stalled. */
   readonly slowdown?: number;
+  /** A call that changes the cluster calls this after its own questions, just before each request. It may throw. */
+  readonly beforeSend?: (() => void) | undefined;
 }
 
 export interface ChangeOptions extends CallOptions {
@@ -25,8 +27,6 @@ export interface ChangeOptions extends CallOptions {
    * noticed the stop, and a version without learners may add a voter.
    */
   readonly controlsServer?: boolean;
-  /** Is called after the client's own questions, with nothing between it and the request. It may throw. */
-  readonly beforeSend?: (() => void) | undefined;
 }
 
 export interface ChangeOutcome {

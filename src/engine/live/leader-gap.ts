@@ -1,6 +1,6 @@
 import type { MemberId, Term } from '../model/raft.ts';
 import { RefusedError, UnreachableError } from '../errors.ts';
-import type { LiveCluster } from './cluster.ts';
+import type { CallOptions, LiveCluster } from './cluster.ts';
 import { OutcomeUnknownError, RateLimitedError, SEE_MEMBERS, unlessUnreachable } from './failures.ts';
 import { memberOf, nameOf, type MemberList, type LeaderView, unknownMember } from './member-list.ts';
 import { commandText } from '../model/command.ts';
@@ -15,9 +15,7 @@ export interface StepdownReport {
   readonly probes: number;
 }
 
-interface StepdownOptions extends Clock {
-  readonly timeoutMs: number;
-}
+type StepdownOptions = Clock & Pick<CallOptions, 'timeoutMs' | 'beforeSend'>;
 
 const PROBE_EVERY_MS = 5;
 /** Probing starts this long before the handover and ends this long after it, to see an answer on both sides. */
@@ -119,7 +117,10 @@ export async function handOver(
   const endsAt = options.nowMs() + options.timeoutMs;
   for (;;) {
     try {
-      await cluster.transferLeadership(to, { timeoutMs: Math.max(1, endsAt - options.nowMs()) });
+      await cluster.transferLeadership(to, {
+        timeoutMs: Math.max(1, endsAt - options.nowMs()),
+        beforeSend: options.beforeSend,
+      });
       return;
     } catch (error) {
       const isOpen =

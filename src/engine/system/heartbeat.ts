@@ -52,13 +52,13 @@ export class Heartbeat {
 /** Begins `work` again whenever it calls `check`, and this process has been suspended since it began. */
 export async function withoutPause<T>(work: (check: () => void) => Promise<T>): Promise<T> {
   const watch = new Heartbeat(() => undefined, 2 * PAUSE_MS, PAUSE_MS / 4);
-  const paused = new Error('this process was suspended');
+  let isCutShort = false;
   try {
     return await work(() => {
-      if (watch.hasPaused) throw paused;
+      if ((isCutShort = watch.hasPaused)) throw new Error('this process was suspended');
     });
   } catch (error) {
-    if (error !== paused) throw error;
+    if (!isCutShort) throw error;
   } finally {
     watch.stop();
   }

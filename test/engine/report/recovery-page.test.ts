@@ -107,6 +107,23 @@ describe('report: the page of a recovery', () => {
     assert.equal(report.timeline?.phases.at(-1)?.name, 'join');
   });
 
+  it('counts a source that has got another name once, and no voters after a failed verification', async () => {
+    const good = goodCase();
+    const { planId, outcome } = good.plan;
+    const members = [
+      { id: outcome.memberId, name: 'n1-g2', since: '2026-03-14T02:25:00.500Z' },
+      { id: 'b', name: 'n2', since: '2026-03-14T02:27:00.000Z' },
+      { id: 'c', name: 'n3', since: '2026-03-14T02:30:00.000Z' },
+    ];
+    const seen = (at: string) =>
+      fs.writeFileSync(path.join(at, 'members.json'), JSON.stringify({ planId, at: members[2].since, members }));
+    const { tiles, statement, hosts } = await page(good, seen);
+    assert.deepEqual([tiles[1]?.measured, tiles[3]?.measured, hosts?.length], ['10 min 0 s', '3 of 3', 3]);
+    assert.match(statement[1] ?? '', /\. n2 and n3 joined the cluster\.$/);
+    const failed = await page({ ...good, verification: { ...good.verification, verdict: 'failed' } }, seen);
+    assert.doesNotMatch(failed.statement[2] ?? '', /healthy/);
+  });
+
   it('digests are those of the files; of the two that grow, of their first bytes', async () => {
     const report = await page(goodCase());
     const sha256 = (name: string): string =>

@@ -109,11 +109,13 @@ function findOldMembers(notes: Deliberation, rebuild: BegunRebuild, clusters: re
 }
 
 /** Whether a disk is that of a member which the rebuild has left behind. */
-function isLeftBehind(disk: ReadDisk, { former, replaced }: BegunRebuild, rejoinsWithOldId: boolean): boolean {
+function isLeftBehind(disk: ReadDisk, { former, replaced, from }: BegunRebuild, rejoinsWithOldId: boolean): boolean {
   const { report } = disk.evidence;
   const id = report.memberId ?? recordedMember(disk)?.id;
-  // The source may have seen the removal of a member whose own disk still lists it.
-  if (id === undefined || ![...former.ids, ...(replaced?.ids ?? [])].includes(id)) return false;
+  // The source may have seen the removal of a member whose own disk still lists it. A restored cluster has never heard
+  // of the members that joined after its backup, and may use their ids again.
+  const removed = 'plan' in from ? (replaced?.ids ?? []) : [];
+  if (id === undefined || ![...former.ids, ...removed].includes(id)) return false;
   // A server that keeps its id has joined the new cluster only if it knows a later change of the members.
   return !rejoinsWithOldId || (report.confState?.index ?? 0) <= former.lastIndex;
 }

@@ -123,21 +123,6 @@ export class Change implements GateKeeper {
     }
   }
 
-  /** Holds the whole lock while `work` runs. @throws {RefusedError} `hosts-locked`, `upgrade-running`, `change-running`. */
-  static async during<T>(
-    request: ChangeRequest,
-    cluster: LiveCluster,
-    work: (change: Change) => Promise<T>,
-  ): Promise<T> {
-    const change = await Change.begin(request);
-    try {
-      await change.claim(cluster);
-      return await work(change);
-    } finally {
-      await change.release();
-    }
-  }
-
   /**
    * Takes the cluster's key. Without a leader, that is left to the first step that needs one.
    * @param cluster A connection that outlives the change, or a function that opens one, which the change then closes.

@@ -70,22 +70,27 @@ export interface LockedCluster {
  * Holds the lock of a cluster while `work` runs, and warns of the changes that others have left unfinished.
  * @throws {RefusedError} `hosts-locked`, `upgrade-running`, `change-running`.
  */
-export function whileLocked<T>(
+export async function whileLocked<T>(
   opened: ConnectedCluster,
   list: MemberList,
-  {
-    isOwn,
-    ...request
-  }: Pick<ChangeRequest, 'command' | 'kind' | 'lock' | 'needsLock' | 'run' | 'progress'> & { readonly isOwn?: IsOwn },
+  { isOwn, ...request }: Omit<ChangeRequest, 'hosts' | 'connection' | 'warn'> & { readonly isOwn?: IsOwn },
   work: (locked: LockedCluster) => Promise<T>,
 ): Promise<T> {
   const { cluster, connection, hosts, warn } = opened;
-  const all = { ...request, hosts: hosts?.servers.map(({ host }) => host) ?? [], connection, warn };
-  return Change.during(all, cluster, async (change) => {
+  const change = await Change.begin({
+    ...request,
+    hosts: hosts?.servers.map(({ host }) => host) ?? [],
+    connection,
+    warn,
+  });
+  try {
+    await change.claim(cluster);
     const records = await recordsOf(opened, list);
     change.heed(records);
     const { findings } = await findOtherChanges(records, { cluster: null, list, connection, isOwn, hasLock: true });
     for (const { message } of findings) warn?.(message);
-    return work({ change, records });
-  });
+    return await work({ change, records });
+  } finally {
+    await change.release();
+  }
 }

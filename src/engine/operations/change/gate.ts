@@ -159,14 +159,17 @@ export class Gate {
   }
 
   /**
-   * Makes one attempt. No host can check the lock for a request, so none is sent after a pause without a new check.
-   * @throws {RefusedError} `margin-lost`.
+   * Makes a call that changes the cluster. No host can check the lock for that, so it is repeated with its checks if
+   * this process has been suspended before the request has left it.
    */
+  request<T>(call: (beforeSend: () => void) => Promise<T>, admit = () => this.confirmLock()): Promise<T> {
+    return withoutPause((beforeSend) => admit().then(() => call(beforeSend)));
+  }
+
+  /** Makes one attempt. @throws {RefusedError} `margin-lost`. */
   changeMembers(cluster: LiveCluster, change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
-    return withoutPause(async (beforeSend) => {
-      await this.admitChange(cluster, change, options);
-      return cluster.changeMembership(change, { ...options, beforeSend });
-    });
+    const admit = (): Promise<void> => this.admitChange(cluster, change, options);
+    return this.request((beforeSend) => cluster.changeMembership(change, { ...options, beforeSend }), admit);
   }
 
   private async admitChange(cluster: LiveCluster, change: MembershipChange, options: ChangeOptions): Promise<void> {

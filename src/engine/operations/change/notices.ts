@@ -38,10 +38,8 @@ const NOUNS: Readonly<Record<ChangeKind, string>> = {
   drill: 'a drill',
 };
 
-const NO_HOLDER = { holder: null, leftover: null };
-
 export async function findOtherChanges(records: Records, sight: Sight): Promise<OtherChanges> {
-  const { holder, leftover } = sight.hasLock === true ? NO_HOLDER : await findHolder(records, sight.cluster);
+  const { holder = null, leftover = null } = sight.hasLock === true ? {} : await findHolder(records, sight.cluster);
   if (holder !== null && isCaller(holder)) return { isRunning: false, findings: [], next: [] };
   const open = Object.values(records.found).filter((record) => record.isOpen);
   if (holder !== null) {

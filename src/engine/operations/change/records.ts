@@ -38,11 +38,6 @@ export const NO_RECORDS: Records = { places: [], found: {}, rivals: {}, doubts: 
 
 const fileOf = (kind: ChangeKind): string => `${kind}.json`;
 
-interface Files {
-  readonly place: RecordPlace;
-  readonly files: ReadonlyMap<string, string>;
-}
-
 export async function readRecords(places: readonly RecordPlace[]): Promise<Records> {
   const answers = await Promise.all(places.map(async (place) => ({ place, files: await resultOrError(place.read()) })));
   const read = answers.flatMap(({ place, files }) => (files instanceof InspectorError ? [] : [{ place, files }]));
@@ -63,7 +58,7 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
   };
 }
 
-function judgeCopies(kind: ChangeKind, read: readonly Files[]) {
+function judgeCopies(kind: ChangeKind, read: readonly { place: RecordPlace; files: ReadonlyMap<string, string> }[]) {
   const stored = read.flatMap(({ place, files }) => {
     const text = files.get(fileOf(kind));
     const mayBeOld = kind === 'recovery' && place.isShared === true;

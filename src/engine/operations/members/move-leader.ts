@@ -27,8 +27,7 @@ export async function moveLeaderAway(cluster: LiveCluster, leaving: MemberId, op
   if (withinTimeLimit(NEEDED_MS) < NEEDED_MS) return;
   const before = await unlessFailed(cluster.memberList({ timeoutMs: LIST_MS }));
   if (before?.leader !== leaving || memberOf(before, leaving)?.healthy !== true) return;
-  await options.gate.confirmLock();
-  await unlessFailed(moveLeader(cluster, before, options));
+  await options.gate.request((beforeSend) => unlessFailed(moveLeader(cluster, before, { ...options, beforeSend })));
   // A new leader calls the others down until it has heard from them, and the gate would refuse the next step.
   const isSettled = async (leftMs: number): Promise<boolean> => {
     const list = await unlessFailed(cluster.memberList({ timeoutMs: Math.min(LIST_MS, leftMs) }));
@@ -38,7 +37,11 @@ export async function moveLeaderAway(cluster: LiveCluster, leaving: MemberId, op
   await waitUntil(isSettled, { timeoutMs, intervalMs: 250, clock: options, endsEarly: true });
 }
 
-async function moveLeader(cluster: LiveCluster, list: MemberList, options: MoveOptions): Promise<void> {
+async function moveLeader(
+  cluster: LiveCluster,
+  list: MemberList,
+  options: MoveOptions & { beforeSend(): void },
+): Promise<void> {
   const { target } = chooseTarget(list, null, Infinity, new Set());
   options.progress?.(`moving the leadership away from ${nameOf(list, requireLeader(list))}`);
   await handOver(cluster, list.leader, target, { ...options, timeoutMs: HAND_OVER_MS });

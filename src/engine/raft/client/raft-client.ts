@@ -183,10 +183,16 @@ export class RaftClient {
   /** Resolves when the change is committed. An unknown outcome is retried, which the changeId makes safe. */
   async changeMembership(
     change: ConfigurationChange,
-    options: CallTime & { readonly changeId: string; readonly expectedIndex: LogIndex | null },
+    options: CallTime & {
+      readonly changeId: string;
+      readonly expectedIndex: LogIndex | null;
+      /** Is called before each attempt, and may throw. */
+      readonly beforeSend?: (() => void) | undefined;
+    },
   ): Promise<{ readonly index: LogIndex; readonly term: Term }> {
-    const send = (link: Link, leftMs: number): Promise<{ index: number; term: number }> =>
-      link.unary(
+    const send = (link: Link, leftMs: number): Promise<{ index: number; term: number }> => {
+      options.beforeSend?.();
+      return link.unary(
         METHODS.changeMembership,
         (header) => ({
           header,
@@ -197,6 +203,7 @@ export class RaftClient {
         leftMs,
         'possible',
       );
+    };
     const done = await this.repeatable(options.timeoutMs, send, afterDoubtfulChange);
     // Before the next refresh, this member may be the only one left.
     if ('address' in change) this.addressBook.note([change]);

@@ -10,11 +10,16 @@ export function moveLeadership(
   target: string,
   { timeoutMs, progress, onBegin }: { timeoutMs: number; progress: (text: string) => void; onBegin: () => void },
 ): Promise<StepdownReport> {
-  return whileLocked(opened, list, { command: 'leader stepdown', kind: null, lock: 'optional', progress }, () => {
-    onBegin();
-    return stepDown(opened.cluster, { leader: requireLeader(list), term: list.term }, target, {
-      timeoutMs,
-      ...REAL_CLOCK,
-    });
-  });
+  return whileLocked(
+    opened,
+    list,
+    { command: 'leader stepdown', kind: null, lock: 'optional', progress },
+    ({ change }) => {
+      onBegin();
+      const from = { leader: requireLeader(list), term: list.term };
+      return change.gate.request((beforeSend) =>
+        stepDown(opened.cluster, from, target, { timeoutMs, beforeSend, ...REAL_CLOCK }),
+      );
+    },
+  );
 }

@@ -9,8 +9,9 @@ export function enableFeatures(
   level: number,
   { timeoutMs, onBegin }: { readonly timeoutMs: number; readonly onBegin: () => void },
 ): Promise<void> {
-  return whileLocked(opened, list, { command: 'upgrade enable', kind: null, lock: 'optional' }, async () => {
+  return whileLocked(opened, list, { command: 'upgrade enable', kind: null, lock: 'optional' }, async ({ change }) => {
     onBegin();
-    await opened.cluster.raising?.().raise(level, { changeId: randomUUID(), timeoutMs });
+    const call = { changeId: randomUUID(), timeoutMs };
+    await change.gate.request(async (beforeSend) => opened.cluster.raising?.().raise(level, { ...call, beforeSend }));
   });
 }

@@ -204,10 +204,10 @@ async function handOver({ cluster, plan, run }: Upgrade, list: MemberList): Prom
     .filter((member) => isUpgraded(plan, member, journal.events))
     .toSorted((a, b) => (a.lag ?? Infinity) - (b.lag ?? Infinity) || (a.name < b.name ? -1 : 1));
   if (target === undefined) return false;
-  await run.gate.confirmLock();
   progress(`moving the leader to ${nameOf(list, target.id)}`);
   try {
-    await transfer(cluster, list.leader, target.id, { timeoutMs: HAND_OVER_MS, nowMs, pause });
+    const wait = { timeoutMs: HAND_OVER_MS, nowMs, pause };
+    await run.gate.request((beforeSend) => transfer(cluster, list.leader, target.id, { ...wait, beforeSend }));
   } catch (error) {
     if (!(error instanceof RefusedError) || error.rule !== 'not-supported') throw error;
     return false; // An older release. The others hold an election when it stops.

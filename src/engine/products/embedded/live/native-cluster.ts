@@ -93,11 +93,11 @@ class NativeCluster implements LiveCluster {
   }
 
   async changeMembership(change: MembershipChange, options: ChangeOptions): Promise<ChangeOutcome> {
-    options.beforeSend?.();
     return this.client.changeMembership(change, options).catch(failAs(`${change.kind} ${change.id}`, SAFE_TO_REPEAT));
   }
 
   async transferLeadership(to: MemberId | null, options: CallOptions): Promise<{ leader: MemberId; term: number }> {
+    options.beforeSend?.();
     return this.client
       .transfer(to, options)
       .catch(failAs('leader stepdown', `See who leads now: ${commandText('leader show')}`));

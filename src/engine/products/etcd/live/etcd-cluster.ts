@@ -167,6 +167,7 @@ class EtcdCluster implements LiveCluster {
     const target = to ?? furthest?.memberId;
     if (target === undefined)
       throw new RefusedError('transfer-target', 'no other voter is up', refusalHint('transfer-target'));
+    options.beforeSend?.();
     await this.client
       .call(at.endpoint, METHODS.moveLeader, { targetId: toWireId(target) }, Math.max(1, endsAt - performance.now()))
       .catch((error: unknown) => {

@@ -72,9 +72,10 @@ export class EtcdMaintenance implements Maintenance {
     method: EtcdMethod<Request, Response>,
     request: Request,
     what: string,
-    { timeoutMs }: CallOptions,
+    { timeoutMs, beforeSend }: CallOptions,
   ): Promise<Response> {
     if (at === undefined) throw new UnreachableError(`${what}: the member does not answer`, SEE_DOCTOR);
+    beforeSend?.();
     return this.client.call(at.endpoint, method, request, timeoutMs).catch((error: unknown) => {
       throw toEtcdFailure(error, what, method.effect, SEE_DOCTOR);
     });

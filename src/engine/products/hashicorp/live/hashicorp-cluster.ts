@@ -236,7 +236,7 @@ export class HashicorpCluster implements LiveCluster {
       );
     const { path, ...call } = product.handOver(target);
     try {
-      await this.change('leader stepdown', path, { ...call, ...left() });
+      await this.change('leader stepdown', path, { ...call, ...left(), beforeSend: options.beforeSend });
     } catch (error) {
       if (!(error instanceof RefusedError) || error.rule !== 'not-supported') throw error;
       const version = memberOf(list, list.leader)?.version ?? '';
@@ -522,7 +522,7 @@ export class HashicorpCluster implements LiveCluster {
   }
 }
 
-type GuardedRequest = HttpRequest & Pick<ChangeOptions, 'beforeSend'>;
+type GuardedRequest = HttpRequest & Pick<CallOptions, 'beforeSend'>;
 
 /** Returns a function that gives the rest of the timeout. */
 function startTimeout(timeoutMs: number): () => CallOptions {

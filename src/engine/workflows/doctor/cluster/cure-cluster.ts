@@ -24,8 +24,7 @@ export async function cureCluster(
   await (await import('../../../operations/observe/lost-files.ts')).refuseStops(opened.hosts?.servers ?? []);
   await whileLocked(opened, list, { command: 'doctor', kind: null, lock: 'optional' }, ({ change }) => {
     onBegin();
-    const confirmLock = (): Promise<void> => change.gate.confirmLock();
-    return applyCures(opened.cluster, cures, { ...options, pause: REAL_CLOCK.pause, confirmLock }).catch(
+    return applyCures(opened.cluster, cures, { ...options, pause: REAL_CLOCK.pause, gate: change.gate }).catch(
       (error: unknown) => {
         if (error instanceof InspectorError && !(error instanceof RefusedError)) onFailure(error);
         throw error;

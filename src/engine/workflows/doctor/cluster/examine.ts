@@ -1,3 +1,4 @@
+import type { Gate } from '../../../operations/change/gate.ts';
 import { oddMember } from '../../../live/cluster-checks.ts';
 import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { CallOptions, LiveCluster, MemberSpace } from '../../../live/cluster.ts';
@@ -354,8 +355,7 @@ interface CureOptions {
   readonly timeoutMs: number;
   readonly pause: (ms: number) => Promise<void>;
   readonly begun: (cure: Cure) => void;
-  /** Throws unless this command still holds the lock. */
-  readonly confirmLock: () => Promise<void>;
+  readonly gate: Gate;
 }
 
 const ASK_MS = 5000;
@@ -364,17 +364,22 @@ const ASK_MS = 5000;
 export async function applyCures(cluster: LiveCluster, cures: readonly Cure[], options: CureOptions): Promise<void> {
   const maintenance = cluster.maintenance?.();
   if (maintenance === undefined) throw new UsageError(`${cluster.kind} has no maintenance operations`, '');
-  const { timeoutMs } = options;
+  const { timeoutMs, gate } = options;
   for (const cure of cures) {
     options.begun(cure);
-    // The history must not be given up for a defragmentation that would then be refused.
-    if (cure.kind === 'compact') await waitForOtherMembers(cluster, null, options);
-    if (cure.kind === 'defragment') await waitForOtherMembers(cluster, cure.member, options);
-    await options.confirmLock();
-    if (cure.kind === 'compact') await maintenance.compact({ timeoutMs });
-    else if (cure.kind === 'end-alarm') await maintenance.endSpaceAlarm({ timeoutMs });
-    else if (cure.kind === 'end-stale-alarm') await maintenance.endCorruptionAlarm(cure.member, { timeoutMs });
-    else await maintenance.defragment(cure.member, { timeoutMs });
+    const admit = async (): Promise<void> => {
+      // The history must not be given up for a defragmentation that would then be refused.
+      if (cure.kind === 'compact') await waitForOtherMembers(cluster, null, options);
+      if (cure.kind === 'defragment') await waitForOtherMembers(cluster, cure.member, options);
+      await gate.confirmLock();
+    };
+    await gate.request(async (beforeSend) => {
+      const call = { timeoutMs, beforeSend };
+      if (cure.kind === 'compact') await maintenance.compact(call);
+      else if (cure.kind === 'end-alarm') await maintenance.endSpaceAlarm(call);
+      else if (cure.kind === 'end-stale-alarm') await maintenance.endCorruptionAlarm(cure.member, call);
+      else await maintenance.defragment(cure.member, call);
+    }, admit);
   }
 }
 

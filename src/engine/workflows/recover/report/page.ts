@@ -10,7 +10,7 @@ import { listFacts, plainTile } from '../../../report/parts.ts';
 import { NOT_MEASURED, RPO_TITLE, RTO_TITLE } from '../../../report/words.ts';
 import { replaceDurably } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { describeDecision, listFollowUps, listProvenance, listResultChecks } from './plan-details.ts';
+import { describePlan, listProvenance } from './plan-details.ts';
 import { hashArtefacts, type PlanFiles, readPlanOfRun, RUN_PAGE } from './read-case.ts';
 import {
   hasCountedVoters,
@@ -38,7 +38,7 @@ const ROLES: Readonly<Record<HostAction, string>> = {
 
 /**
  * @param tool The version that writes the report.
- * @param planFiles By default, those of the plan that the run has made, if the case has them.
+ * @param planFiles Those of single steps. For a run, they are read here if its case has a plan.
  */
 export async function buildRunPage(given: ReportedRun, tool?: string, planFiles?: PlanFiles): Promise<ReportPage> {
   const problems: string[] = [];
@@ -47,7 +47,7 @@ export async function buildRunPage(given: ReportedRun, tool?: string, planFiles?
   const restored = given.state !== 'undone' && isDone(given, 'restore') ? given.restored : undefined;
   const run = hideSecretsIn({ ...given, restored }) as ReportedRun;
   const isByHand = run.byHand !== undefined;
-  const commands = isByHand ? (files?.transcript ?? []) : [];
+  const commands = planFiles?.transcript ?? [];
   const loss = describeLoss(run, files);
   return {
     kind: 'recovery',
@@ -78,13 +78,13 @@ export async function buildRunPage(given: ReportedRun, tool?: string, planFiles?
     timeline: buildTimeline(run, commands),
     ...(!isByHand && { events: listRunEvents(run.events) }),
     objectives: [],
-    decision: files === null ? [] : describeDecision(files.plan),
+    decision: [],
     steps: commands.map(({ at, command, durationMs, exit }, n) => {
       const atMs = Date.parse(at) - Date.parse(run.startedAt);
       return { n: n + 1, command, atMs, durationMs, exit, by: 'hand', ok: exit === 0 };
     }),
-    checks: files === null ? [...(run.restored?.checks ?? [])] : listResultChecks(files, run.state === 'undone'),
-    followUps: files === null || run.state === 'undone' ? [] : listFollowUps(run, files.plan),
+    checks: [...(run.restored?.checks ?? [])],
+    followUps: [],
     trend: null,
     provenance: [
       ...listFacts({ 'report by': tool && `raft-inspector ${tool}`, case: path.resolve(run.caseDir) }),
@@ -93,8 +93,9 @@ export async function buildRunPage(given: ReportedRun, tool?: string, planFiles?
       ...[...problems, ...(files?.problems ?? [])].map((value) => ({ name: 'left out', value })),
     ],
     artefacts,
-    source: files === null ? null : { name: 'Plan', text: files.planText },
+    source: null,
     controls: [],
+    ...(files && describePlan(run, files)),
   };
 }
 

@@ -10,8 +10,18 @@ import { isDone, type ReportedRun } from './statement.ts';
 
 const DAY_MS = 86_400_000;
 
+export function describePlan(run: ReportedRun, files: PlanFiles): Partial<ReportPage> {
+  const isUndone = run.state === 'undone';
+  return {
+    decision: describeDecision(files.plan),
+    checks: listResultChecks(files, isUndone),
+    followUps: isUndone ? [] : listFollowUps(run, files.plan),
+    source: { name: 'Plan', text: files.planText },
+  };
+}
+
 /** The facts and decisions at the time of planning, as the screens show them. */
-export function describeDecision(plan: RecoveryPlan): string[] {
+function describeDecision(plan: RecoveryPlan): string[] {
   const { loss, ranking, quorum } = plan.why;
   const width = Math.max(6, ...ranking.map((member) => member.label.length));
   const rows = ranking.map((member) => {
@@ -51,7 +61,7 @@ function doubtWords({ why, keepTo, inDoubt }: RecoveryPlan): string {
 }
 
 /** The checks of the running result, the steps of the apply, and the checks of the rehearsal. */
-export function listResultChecks({ rehearsal, verification, events }: PlanFiles, isUndone: boolean): CheckLine[] {
+function listResultChecks({ rehearsal, verification, events }: PlanFiles, isUndone: boolean): CheckLine[] {
   const steps = events
     .filter((line) => line.event === 'done' || line.event === 'undo-done')
     .map((line): CheckLine => ({
@@ -59,14 +69,10 @@ export function listResultChecks({ rehearsal, verification, events }: PlanFiles,
       ok: true,
       detail: line.detail,
     }));
+  const notRun = { name: 'verify', ok: null, detail: 'recover verify was not run' };
+  const verified = verification === null ? [notRun] : withPrefix('verify', verification.checks);
   // After an undo, earlier checks of the running result no longer apply.
-  const verified = isUndone ? [] : listVerifyChecks(verification);
-  return [...verified, ...steps, ...listRehearsalChecks(rehearsal)];
-}
-
-function listVerifyChecks(verification: PlanFiles['verification']): CheckLine[] {
-  if (verification === null) return [{ name: 'verify', ok: null, detail: 'recover verify was not run' }];
-  return withPrefix('verify', verification.checks);
+  return [...(isUndone ? [] : verified), ...steps, ...listRehearsalChecks(rehearsal)];
 }
 
 function listRehearsalChecks(rehearsal: PlanFiles['rehearsal']): CheckLine[] {
@@ -82,7 +88,7 @@ function withPrefix(prefix: string, checks: readonly CheckLine[]): CheckLine[] {
 }
 
 /** What the plan leaves to people. A run fences and adds the other members itself. */
-export function listFollowUps(run: ReportedRun, plan: RecoveryPlan): ReportPage['followUps'] {
+function listFollowUps(run: ReportedRun, plan: RecoveryPlan): ReportPage['followUps'] {
   const called = calledIn(plan);
   const task = (id: string, text: string, seenAt: string | null = null): ReportPage['followUps'][number] => ({
     id,

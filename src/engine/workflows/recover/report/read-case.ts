@@ -100,7 +100,7 @@ const maybeTime = time.nullable().catch(null);
 const lossTimesSchema = z.object({ safeBefore: maybeTime, newestEntry: maybeTime, lastWritten: maybeTime });
 const membersSchema = z.object({
   at: time,
-  members: tolerantList(z.object({ name: z.string(), address: maybeText, since: maybeTime })),
+  members: tolerantList(z.object({ id: text, name: z.string(), address: maybeText, since: maybeTime })),
 });
 
 /** Everything that a case directory records about one plan. */

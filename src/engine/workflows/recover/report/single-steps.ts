@@ -19,15 +19,10 @@ export function readSingleSteps(files: PlanFiles, undo = files.plan.rollback.com
   const failure = describeFailure(files, events, isUnverifiable);
   const healthy = countVoters(files, seen.length);
   const unfinished = files.events.length === 0 ? 'preview' : 'partial';
-  const dead = plan.dead.map(calledIn(plan));
-  const stopped =
-    dead.length > 0 && plan.cluster.members.some(({ role }) => role === 'voter')
-      ? `${showList(dead)} ${dead.length === 1 ? 'was' : 'were'} lost permanently, which stopped the cluster`
-      : 'The cluster had stopped and could not start again by itself';
   return {
     state: isUndone ? 'undone' : failure === null ? 'done' : unfinished,
     situation: 'recover',
-    summary: plan.salvage === undefined ? stopped : `${stopped}. ${plan.why.loss.why}`,
+    summary: describeCause(plan),
     confirm: '',
     product: plan.product ?? plan.store,
     clusterId: plan.cluster.clusterId,
@@ -47,8 +42,16 @@ export function readSingleSteps(files: PlanFiles, undo = files.plan.rollback.com
   };
 }
 
+function describeCause(plan: PlanFiles['plan']): string {
+  const dead = plan.dead.map(calledIn(plan));
+  const lost = `${showList(dead)} ${dead.length === 1 ? 'was' : 'were'} lost permanently, which stopped the cluster`;
+  const stopped = dead.length > 0 ? lost : 'The cluster had stopped and could not start again by itself';
+  return plan.salvage === undefined ? stopped : `${stopped}. ${plan.why.loss.why}`;
+}
+
 /** Only the last apply counts. A verification from before it says nothing about the result. */
-function listEvents({ plan, transcript, events: lines, seen }: PlanFiles): RunEvent[] {
+function listEvents(files: PlanFiles): RunEvent[] {
+  const { plan, transcript, events: lines } = files;
   const events: RunEvent[] = [];
   const add = (step: RunStep, host: string | null, fromMs: number, toMs: number, more?: Partial<RunEvent>): void => {
     const [startedAt, endedAt] = [new Date(fromMs).toISOString(), new Date(toMs).toISOString()];
@@ -72,8 +75,8 @@ function listEvents({ plan, transcript, events: lines, seen }: PlanFiles): RunEv
     .find((endMs) => endMs >= appliedMs && endMs <= undoneMs);
   if (lastMs !== undefined) {
     add('verify', plan.source, appliedMs, lastMs);
-    const voters = (seen !== null && Date.parse(seen.at) >= appliedMs ? seen.members : [])
-      .flatMap(({ name, since }) => (since && name !== nameOfSource(plan) ? { name, ms: Date.parse(since) } : []))
+    const voters = (Date.parse(files.seen?.at ?? '') >= appliedMs ? listOthers(files) : [])
+      .flatMap(({ name, since }) => (since ? { name, ms: Date.parse(since) } : []))
       .sort((a, b) => a.ms - b.ms);
     for (const { name, ms } of voters) add('join', name, lastMs, (lastMs = Math.max(lastMs, ms)));
   }
@@ -85,11 +88,16 @@ function nameOfSource(plan: PlanFiles['plan']): string {
   return calledIn(plan)(formerMemberId(plan) ?? plan.outcome.memberId ?? plan.source);
 }
 
+/** The members that were last seen beside the source, whose server may go by another name than its data. */
+function listOthers({ plan, seen }: PlanFiles) {
+  return (seen?.members ?? []).filter(({ id, name }) => id !== plan.outcome.memberId && name !== nameOfSource(plan));
+}
+
 /** Cases of earlier versions have only the numbers of the verification. Zero if nothing was counted. */
 function countVoters({ verification, seen }: PlanFiles, sightings: number): number {
   const listed = seen?.members.filter(({ since }) => since !== null).length ?? 0;
-  if (sightings === 0 || listed > 0) return Math.min(sightings, listed);
-  if (verification?.verdict !== 'verified' || verification.voters === null) return 0;
+  if (sightings === 0 || verification?.verdict !== 'verified') return 0;
+  if (listed > 0 || verification.voters === null) return Math.min(sightings, listed);
   return Math.floor(verification.voters / 2) + 1 + (verification.failuresTolerated ?? 0);
 }
 
@@ -125,10 +133,11 @@ function describeLoss({ plan, lossTimes }: PlanFiles): RunReport['loss'] {
 }
 
 /** The members before the recovery, and those that have joined since under other names. */
-function listMembers({ plan, seen, events: lines }: PlanFiles, events: readonly RunEvent[]): HostRow[] {
+function listMembers(files: PlanFiles, events: readonly RunEvent[]): HostRow[] {
+  const { plan, events: lines } = files;
   const called = calledIn(plan);
   const before = new Map(plan.cluster.members.map(({ id, addresses }) => [called(id), addresses[0] ?? null]));
-  const all = new Map([...before, ...(seen?.members ?? []).map(({ name, address }) => [name, address] as const)]);
+  const all = new Map([...before, ...listOthers(files).map(({ name, address }) => [name, address] as const)]);
   if (!all.has(nameOfSource(plan))) all.set(nameOfSource(plan), null);
   return [...all].map(([member, endpoint]) => {
     const isSource = member === nameOfSource(plan);

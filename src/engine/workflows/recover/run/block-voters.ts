@@ -199,12 +199,8 @@ export async function behindBlock(steps: Steps, course: Course, source: Surveyed
 
 /** With its original data, the source needs the old voters for a majority. */
 export async function takeBlockBack(steps: Steps, { server }: SurveyedHost): Promise<void> {
-  await unlessFailed(
-    liftBlocksOn(
-      server,
-      listPlanned(steps).map(({ ip }) => ip),
-    ),
-  );
+  const ips = listPlanned(steps).map(({ ip }) => ip);
+  await unlessFailed(liftBlocksOn(server, ips));
 }
 
 /** A host that an interrupted run has stopped may be out of reach by now, and only that run knows its address. */

@@ -277,7 +277,7 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
 
   async rebuild({ decision }: About<'rebuild'>): Promise<Forecast> {
     const { course, pick } = this.bind(decision);
-    const rebuilding = orObstacle(forecastRebuild(course, pick, this.sources.runCase, this.sources.options));
+    const rebuilding = orObstacle(forecastRebuild(course, pick, this.sources));
     return mergeForecasts(
       await Promise.all([rebuilding, this.forecastElection(decision), ...this.forecastVersions(decision)]),
     );

@@ -9,7 +9,6 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { Course } from './course.ts';
 import { disksOf } from './disks.ts';
 import type { RunJournal } from './journal.ts';
-import { readRebuildPlan } from './old-members.ts';
 import type { RunOptions } from './options.ts';
 import { type RunCase, undoRunCommand } from './run-case.ts';
 import type { Survey, SurveyedHost } from './survey.ts';
@@ -80,7 +79,7 @@ export async function whyRebuildIsGone(runCase: RunCase, survey: Survey, options
 async function mayHoldRebuild(host: SurveyedHost, rebuild: Rebuild, runCase: RunCase, options: RunOptions) {
   const found = await readCluster(host, runCase, options);
   if (found === null) return true;
-  const { journal, directory } = runCase;
+  const { journal } = runCase;
   const { memberId, former } = rebuild;
   if (memberId !== null && journal.rejoin(rebuild.host) === null && !found.ids.includes(memberId)) return false;
   // A cluster that is founded again from the same settings has the old ids, which an added member never gets.
@@ -88,7 +87,7 @@ async function mayHoldRebuild(host: SurveyedHost, rebuild: Rebuild, runCase: Run
   const hasServed = provenCluster(host) !== null || journal.sinceRebuild('serving').length > 0;
   const hasOldMembers = found.ids.some((id) => id !== memberId && former.ids.includes(id));
   if (assignsIds && !joinsByItself && hasServed && hasOldMembers) return false;
-  const planned = (await readRebuildPlan(directory, rebuild))?.outcome;
+  const planned = (await runCase.readPlan(rebuild))?.outcome;
   if (planned === undefined) return true;
   if (planned.clusterId !== null && found.clusterId !== null && planned.clusterId !== found.clusterId) return false;
   return found.index === 0 || found.index >= Math.min(former.lastIndex, planned.lastEntry.index);

@@ -13,31 +13,21 @@ import { listFiles } from '../../../system/tree.ts';
 import { prepareServer, SPARE_BYTES } from '../../../operations/rehearse/rehearse.ts';
 import { type Course, hostsWith } from './course.ts';
 import { dataOf, partialCopyFor } from './disks.ts';
-import type { RunOptions } from './options.ts';
 import { type HostsPick, planRecovery } from './ranking.ts';
 import { describeAlarms, describeRestoreEffects, NO_PROGRAM_HERE, restoreFor } from './rebuild.ts';
 import { chooseRehearsalPlace } from './rehearsal.ts';
-import type { RunCase } from './run-case.ts';
+import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
 const NOTEWORTHY_BYTES = 16 * 1024 ** 2;
 
-interface Context {
-  readonly runCase: RunCase;
-  readonly options: RunOptions;
-}
+type Context = Pick<Steps, 'runCase' | 'options'>;
 
 /**
  * Makes the plan and throws it away, so that the operator learns of a refusal or a warning before confirming. It also
  * checks the space, and says what has not been read and whether the rehearsal will be skipped.
  */
-export async function forecastRebuild(
-  course: Course,
-  pick: HostsPick | null,
-  runCase: RunCase,
-  options: RunOptions,
-): Promise<Forecast> {
-  const context = { runCase, options };
+export async function forecastRebuild(course: Course, pick: HostsPick | null, context: Context): Promise<Forecast> {
   const forecasts: Partial<Forecast>[] = [
     { warnings: hostsWith(course, 'recover', 'start').flatMap((host) => describeUnread(host, course, context)) },
     { warnings: course.hosts.flatMap(({ host }) => describeFetched(host, context)) },
@@ -165,10 +155,8 @@ function findLackOfRoomHere(caseDir: string, dataBytes: number): InspectorError[
 
 async function forecastRestore(host: SurveyedHost, course: Course, { runCase, options }: Context): Promise<Forecast> {
   const directory = path.join(runCase.directory, 'preview');
-  const [report, listing] = [
-    await restoreFor(host, course, options, directory, false),
-    await listData(host.server.data),
-  ];
+  const report = await restoreFor(host, course, options, directory, false);
+  const listing = await listData(host.server.data);
   // Restored data takes at least the room of its snapshot.
   const file = { path: 'restored', owner: '', mode: '', allocatedBytes: report.snapshot.bytes, local: '', basis: null };
   const forecast = {

@@ -91,8 +91,8 @@ async function replaceStaleLeader(steps: Steps, members: readonly SurveyedHost[]
     if (successor === undefined) return;
     const own = serving.find((host) => findMember(list, host)?.isLeader === true) ?? null;
     await steps.take('step-down', own, async () => {
-      const { leader } = await cluster
-        .transferLeadership(successor.id, { timeoutMs: SETTLE_MS })
+      const { leader } = await steps.gate
+        .request((beforeSend) => cluster.transferLeadership(successor.id, { timeoutMs: SETTLE_MS, beforeSend }))
         .catch((error: unknown) => {
           throw own !== null && isTransient(error) ? refuseStuckLeader(own.name) : error;
         });

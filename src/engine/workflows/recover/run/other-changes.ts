@@ -19,14 +19,13 @@ import type { Survey } from './survey.ts';
 
 /**
  * The changes that are running or unfinished, as sentences. An unfinished recovery is continued, and is left out.
- * `busy` takes the place of a conflict, which may be only a step of the running change.
  */
 export async function describeOtherChanges(
   records: Records,
   { hosts }: Survey,
   { access, within }: RunOptions,
   hasLock: boolean,
-): Promise<{ notices: string[]; busy?: RefusedError }> {
+): Promise<{ notices: string[]; isRunning?: boolean }> {
   if (within !== undefined) return { notices: [] };
   const serving = hosts.filter((host) => provenCluster(host) !== null).map(({ server }) => server);
   const list = groupClusters(hosts)[0]?.list ?? null;
@@ -35,9 +34,17 @@ export async function describeOtherChanges(
   const { findings, isRunning } = await (hasLock || serving.length === 0
     ? findOtherChanges(others, { ...sight, cluster: null })
     : withConnection(access.open(serving), (cluster) => findOtherChanges(others, { ...sight, cluster })));
-  const notices = [...findings.map(({ message }) => asSentence(message)), ...describeRetired(records, hosts, list)];
-  const hint = 'That may be a step of the running change. Wait until it has ended, and run this command again';
-  return { notices, ...(isRunning && { busy: new RefusedError('change-running', findings[0]?.message ?? '', hint) }) };
+  return {
+    isRunning,
+    notices: [...findings.map(({ message }) => asSentence(message)), ...describeRetired(records, hosts, list)],
+  };
+}
+
+/** Hosts that disagree may only be in the middle of a change that is running. Nobody should choose between them then. */
+export function deferConflict({ conflict }: Pick<Course, 'conflict'>): Course['conflict'] {
+  if (!(conflict instanceof RefusedError) || conflict.rule !== 'hosts-disagree') return conflict;
+  const hint = 'That may be a step of the running change. Start nothing by hand, and run this again when it has ended';
+  return new RefusedError('change-running', conflict.reason, hint);
 }
 
 /** The run adds every host that is named, and an operator who has just removed a member still names its host. */

@@ -12,17 +12,11 @@ import type { SurveyedHost } from './survey.ts';
 export type HostsPick = DiskPick<HostDisk>;
 
 export function planRecovery(
-  {
-    disks,
-    facts,
-    outcome,
-    overrulesMajority,
-    renewsLog,
-    salvaged,
-  }: DiskPick<RankedDisk & { host: Partial<SurveyedHost> }>,
+  pick: DiskPick<RankedDisk & { host: Partial<SurveyedHost> }>,
   options: Pick<RunOptions, 'bumpRevision' | 'overrides' | 'tool' | 'progress' | 'salvage'>,
   more: Partial<Pick<PlanRequest, 'onUntested' | 'factWords' | 'targetMembers' | 'knownRevisions'>> = {},
 ): Promise<RecoveryPlan> {
+  const { disks, facts, outcome, overrulesMajority, renewsLog, salvaged } = pick;
   const source = disks.find(({ host }) => host.name === outcome.report.source);
   return makePlan({
     disks: [...disks],

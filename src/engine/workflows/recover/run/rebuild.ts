@@ -45,7 +45,6 @@ import { type HostsPick, lossAfterStop, pickAgain, planRecovery } from './rankin
 import { serversOn } from '../../../cluster/situation/judge.ts';
 import { withFirstTime } from './first-loss.ts';
 import { checkAgainstCopy, chooseNewLogin, refuseMisfit, withLoginHint } from './logins.ts';
-import { readRebuildPlan } from './old-members.ts';
 import { checkOthers } from './old-voters.ts';
 import { fenceMissing } from './on-orchestrator.ts';
 import type { RunOptions } from './options.ts';
@@ -95,7 +94,7 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       if (restored !== null) journal.note({ event: 'rebuild', rebuild: restored, loss: course.loss });
       const decided: Rebuild | null = begun ?? restored;
       const prepared = decided === null ? await prepareRecovery(steps, course, source, pick) : { rebuild: decided };
-      const plan = await readRebuildPlan(steps.runCase.directory, prepared.rebuild);
+      const plan = await steps.runCase.readPlan(prepared.rebuild);
       return { ...prepared, plan, isBegun: begun !== null };
     },
     install: (data) => behindBlock(steps, course, source, () => install(steps, source, data)),

@@ -41,7 +41,6 @@ export function previewCourse(
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
   const givenUp = previewGivenUp(course);
-  const { added, uneven } = course.blocks ?? NO_BLOCKS;
   const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
     state: 'preview',
@@ -65,8 +64,7 @@ export function previewCourse(
       warning: oldVoters,
       ...(survey.workload && { mayBePods: true }),
     },
-    ...((added.length > 0 || course.oldVoters !== null) && { blocks: added }),
-    ...(uneven.length > 0 && { unevenBlocks: uneven }),
+    ...describeBlocks(course),
     followUps: forecast.followUps,
     obstacles: forecast.obstacles.map(({ message, hint }) => ({ message, hint })),
     edits: forecast.edits,
@@ -107,6 +105,13 @@ function describeAbsent(course: Course, survey: Survey, journal: RunJournal) {
   const isUnexplained = oldVoters.length === 0 && missing.some((host) => journal.mayHoldOldData(host));
   const advice = isChanging ? describeMissing(missing, isUnexplained) : [];
   return { risks: [...describeSilence(survey.missing), ...oldVoters, ...advice], oldVoters };
+}
+
+function describeBlocks({ blocks: { added, uneven } = NO_BLOCKS, oldVoters }: Course): Partial<RunReport> {
+  return {
+    ...((added.length > 0 || oldVoters) && { blocks: added }),
+    ...(uneven.length > 0 && { unevenBlocks: uneven }),
+  };
 }
 
 function listHosts(course: Course, { missing }: Survey, { access }: RunOptions): HostRow[] {

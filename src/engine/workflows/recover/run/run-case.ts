@@ -7,7 +7,9 @@ import { makeDirectories } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { unwritableError } from '../../../operations/steps/unwritable.ts';
 import { REAL_WORLD } from '../../../operations/install/world.ts';
-import { caseDirectories, planFiles } from '../../../operations/install/case/case-files.ts';
+import { caseDirectories, planFiles, readPlanText } from '../../../operations/install/case/case-files.ts';
+import { parsePlan } from '../../../operations/install/plan/plan-file.ts';
+import type { Rebuild } from '../../../cluster/situation/facts.ts';
 import { names } from './course.ts';
 import { type JournalLine, RUN_JOURNAL, RunJournal } from './journal.ts';
 import { InspectorError } from '../../../errors.ts';
@@ -59,6 +61,12 @@ export class RunCase {
     const file = path.join(this.open(), NO_LOSS_FILE);
     if (isPromised) fs.writeFileSync(file, '', { mode: 0o600 });
     else fs.rmSync(file);
+  }
+
+  /** The plan of a rebuild, or null if it has restored a snapshot. */
+  async readPlan({ from }: Rebuild) {
+    const file = 'plan' in from ? path.join(this.directory, from.plan) : null;
+    return file === null ? null : parsePlan(readPlanText(file), file);
   }
 
   /** Reads what another command may have written before this one held a lock. */

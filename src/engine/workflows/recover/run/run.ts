@@ -39,7 +39,7 @@ import { incidentReport, keepReport, previewCourse, readIncident } from './repor
 import { recordInRepository } from './restored-backup.ts';
 import { checkRunJournal, chooseCase, RunCase, undoRunCommand, unusedCase } from './run-case.ts';
 import { findUnrecordedRebuild, followRecord } from './follow-record.ts';
-import { claimCluster, describeOtherChanges, endEarlierClaim } from './other-changes.ts';
+import { claimCluster, deferConflict, describeOtherChanges, endEarlierClaim } from './other-changes.ts';
 import { describeLeftRewind, judgeRepetition, refuseOtherTarget } from './rewind.ts';
 import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
@@ -173,14 +173,8 @@ class Run {
     if (within !== undefined) return [];
     const hosts = this.options.hosts.filter(({ name }) => !known.some(({ host }) => host === name));
     const { found, missing } = await onReachable(hosts, async (host): Promise<Host> => (await checkHost(host), host));
-    this.change = await Change.begin({
-      command: 'recover run',
-      kind: 'recovery',
-      hosts: found,
-      lock: 'strict',
-      progress,
-      warn,
-    });
+    const request = { command: 'recover run', kind: 'recovery', lock: 'strict' } as const;
+    this.change = await Change.begin({ ...request, hosts: found, progress, warn });
     this.runCase.reload();
     return [...known, ...missing];
   }
@@ -196,17 +190,27 @@ class Run {
     });
     const survey = { ...seen, hosts: seen.hosts.map(this.leftDrill.afterwards) };
     const isLocked = this.change !== null;
-    const [chosen, { notices: others, busy }] = await Promise.all([
+    const [chosen, others] = await Promise.all([
       this.choose(survey),
       describeOtherChanges(this.records, survey, options, isLocked),
     ]);
     const { journal } = this.runCase;
     const { forecast, course: decided } = withFirstLoss(chosen, this.runCase);
     this.earlierLoss ??= await findUnrecordedRebuild(decided, journal, this.records);
-    const notices = [...this.leftDrill.notices, ...others, ...this.notices, ...describeOldRun(journal, new Date())];
+    const notices = [
+      ...this.leftDrill.notices,
+      ...others.notices,
+      ...this.notices,
+      ...describeOldRun(journal, new Date()),
+    ];
     const recordedRevisions = listRecordedRevisions(survey.hosts, journal, this.records);
     const risks = [...notices, ...decided.risks, ...forecast.warnings];
-    const course = { ...decided, recordedRevisions, risks, conflict: decided.conflict && (busy ?? decided.conflict) };
+    const course = {
+      ...decided,
+      recordedRevisions,
+      risks,
+      ...(others.isRunning && { conflict: deferConflict(decided) }),
+    };
     const drafted = {
       ...previewCourse({ course, forecast }, survey, journal, options),
       ...describeOpenCheck(journal, survey),

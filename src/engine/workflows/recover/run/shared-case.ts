@@ -77,7 +77,9 @@ export function readRecordedRun(records: Records): { run?: RecordedRun; doubt?: 
   if (id === undefined || !planNames(lines).every((name) => PLAN_NAME.test(name) && name in record.files))
     return { doubt: 'its record is damaged' };
   const has = (event: JournalLine['event']): boolean => lines.some((line) => line.event === event);
-  return { run: { ...record, id, lines, isOpen: !has('undone') && (has('undoing') || !has('done')) } };
+  const operators = [...new Set(lines.flatMap((line) => (line.event === 'confirmed' ? line.by : [])))];
+  const isOpen = !has('undone') && (has('undoing') || !has('done'));
+  return { run: { ...record, id, lines, isOpen, operators, startedAt: lines[0]?.at ?? record.startedAt } };
 }
 
 /** The case on this machine that holds this run, if there is one. */
