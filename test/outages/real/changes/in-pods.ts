@@ -35,7 +35,8 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
   const listAcknowledged = (): string[] => Array.from({ length: workload.keys }, (_, at) => `key-${at}`);
   const write = (via: number): Promise<boolean> => succeeds(workload.write(1, { pod: via - 1, withinMs: 0 }));
   const flags = workload.flags({ unseal: false }).map(quote).join(' ');
-  return {
+  let isLost = false;
+  const site: Site = {
     hosts: HOSTS,
     flags,
     otherFlags: flags,
@@ -54,7 +55,7 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
       return `--to ${/\d+\.\d+\.\d+/.exec(said)![0]}`;
     },
 
-    prepare: async (story) => (isRecovery(story) ? operator.loseMajority() : undefined),
+    prepare: async (story) => ((isLost = isRecovery(story)) ? operator.loseMajority() : undefined),
     kill: crash,
     restart: crash,
     powerOff: refusePower,
@@ -81,7 +82,11 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
     // A write that has failed may have been applied. The next one has the same key, and so makes the count exact.
     isWhole: async () => (await write(1)) && succeeds(workload.waitHealthy({ unseal: false, withinMs: 2000 })),
 
-    write,
+    // Emptied pods may found a cluster of their own. A write to that would be a second history, and another story.
+    async write(via) {
+      isLost &&= !(await site.readRecords()).some(({ steps = [] }) => steps.some((step) => step.startsWith('start ')));
+      return !isLost && write(via);
+    },
     listAcknowledged,
     async listMissing() {
       const acknowledged = workload.keys;
@@ -91,4 +96,5 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
       return Array.from({ length: known.length === 0 ? 0 : acknowledged - Math.max(...known) }, () => 'a key');
     },
   };
+  return site;
 }

@@ -17,9 +17,7 @@ import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { Survey } from './survey.ts';
 
-/**
- * The changes that are running or unfinished, as sentences. An unfinished recovery is continued, and is left out.
- */
+/** The changes that are running or unfinished, as sentences. An unfinished recovery is continued, and is left out. */
 export async function describeOtherChanges(
   records: Records,
   { hosts }: Survey,
