@@ -18,8 +18,9 @@ export function enforceLimits(
 ): () => void {
   setTimeLimit(wholeMs);
   setWaitLimit(waitMs);
-  const timer =
-    wholeMs === undefined ? undefined : setTimeout(onOverdue, Math.min(wholeMs + GRACE_MS, LONGEST_TIMER_MS));
+  // The grace begins when the limit is noticed. A command that was suspended needs it to learn who has taken over.
+  const beginGrace = (): void => void (timer = setTimeout(onOverdue, GRACE_MS));
+  let timer = wholeMs === undefined ? undefined : setTimeout(beginGrace, Math.min(wholeMs, LONGEST_TIMER_MS));
   const restoreLookups = makeLookupsStoppable();
   return () => {
     clearTimeout(timer);

@@ -11,6 +11,7 @@ import type { ChangeRecord } from '../../model/change-record.ts';
 import { commandText, type ToolCommand } from '../../model/command.ts';
 import type { ManualStep } from '../../model/old-members.ts';
 import { type ConnectedCluster, recordsOf } from '../../operations/change/connected-cluster.ts';
+import { renamedSince } from '../../operations/change/records.ts';
 import { fitChanges, joinSettings, startCommand } from '../../operations/members/join-settings.ts';
 import { type MembershipPlan, type MembershipRequest, planMembership } from '../../operations/members/plan.ts';
 import { productNamed } from '../../products/index.ts';
@@ -157,14 +158,23 @@ function refuseObstacles([first, ...others]: readonly InspectorError[]): void {
  */
 async function findHostChange(
   { joining, leaving }: MembershipUse,
-  { hosts }: ConnectedCluster,
+  opened: ConnectedCluster,
   list: MemberList,
   { join, overrides, isPreview, namesHosts }: PlanOptions,
 ): Promise<MemberChangeOnHosts | null> {
+  const { hosts } = opened;
   if (joining === undefined || hosts === null) return null;
   const { planOnHosts } = await import('./on-hosts.ts');
   const options = { ...hosts, ...join, overrides, isPreview };
-  const change = await planOnHosts(joining, leaving ?? null, list, options);
+  // The command that continues a change has the words of its first operator, who may call the hosts differently.
+  const planAsRecorded = async (): Promise<MemberChangeOnHosts | null> => {
+    const records = await recordsOf(opened, list);
+    const renamed = renamedSince(records.found.member ?? { hosts: [] }, records);
+    const id = renamed.get(joining.id);
+    const old = leaving === undefined || memberNamed(list, leaving) ? leaving : (renamed.get(leaving) ?? leaving);
+    return id === undefined ? null : planOnHosts({ ...joining, id }, old ?? null, list, options);
+  };
+  const change = (await planOnHosts(joining, leaving ?? null, list, options)) ?? (await planAsRecorded());
   if (change !== null || (!namesHosts && joining.address !== undefined)) return change;
   const unusable = hosts.unusable.find(({ host }) => host.name === joining.id);
   if (unusable !== undefined) throw unusable.error;

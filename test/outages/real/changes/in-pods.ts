@@ -51,7 +51,7 @@ export function siteInPods(operator: Operator, note: Stage['note']): Site {
       }),
     answer: async () => null,
     async planFlags() {
-      const said = await workload.kubectl('exec', name(1), '--', workload.name, '--version');
+      const said = await workload.kubectl('exec', name(1), '--', workload.name.replace(/-server$/, ''), '--version');
       return `--to ${/\d+\.\d+\.\d+/.exec(said)![0]}`;
     },
 
