@@ -54,7 +54,7 @@ const WORKFLOWS: Readonly<Record<string, readonly string[]>> = {
   runbook: ['upgrade'],
   keys: ['repository'],
   recover: ['repository'],
-  drill: ['histories', 'lab', 'recover', 'repository'],
+  drill: ['doctor', 'histories', 'lab', 'recover', 'repository'],
 };
 
 /** The parts of workflows that run practice clusters, which consist of the embedded engine. */

@@ -1,3 +1,4 @@
+import { PASSIVE_COPY } from '../../src/engine/model/copy-conduct.ts';
 import { GENERAL_HOST_ADVICE } from '../../src/engine/model/old-members.ts';
 import type { Product } from '../../src/engine/products/product.ts';
 
@@ -81,6 +82,7 @@ export const product: Product = {
       restore: { areIgnored: false, effect: 'The new cluster may obey an old leader.' },
     },
     startBarriers: [],
+    copy: PASSIVE_COPY,
     cachingPrograms: [],
     holdsOnlyDefaults: null,
     foundsWithoutRevision: false,

@@ -17,7 +17,11 @@ export const restoreDrillFlags = {
   check: checkFlag("Your own check, with the product's client pointed at the copy", { helpGroup }),
   rto: durationFlag({ helpGroup, summary: 'Longest time from the download to the passed checks (default: 1h)' }),
   rpo: durationFlag({ helpGroup, summary: 'Longest period of writes that may be lost (default with --repo: 24h)' }),
-  'allow-address': texts('<host[:port]>', 'Address or network that the copy may reach, such as a key service'),
+  'allow-address': texts('<host[:port]>', 'Address or network that the spare hosts need, such as that of their LDAP'),
+  'allow-server-address': texts(
+    '<host[:port]>',
+    'Address or network that the copy itself may use, such as a key service',
+  ),
   scratch: text('<dir>', 'Where to download the backup (default: the directory for temporary files)'),
   binary: text('<file>', 'Server program for rehearsal and replay (default: $ETCD_BINARY etc., then PATH)'),
   'skip-rehearsal': toggle('Do not try the restore on this machine first'),
@@ -34,12 +38,12 @@ function isAddress(word: string): boolean {
 }
 
 /** @throws {UsageError} If it is neither a name, nor an IP address, nor a network. */
-export function parseAllowedAddress(word: string): AllowedAddress {
+export function parseAllowedAddress(word: string, flag = 'allow-address'): AllowedAddress {
   const { v6, host = v6 ?? word, port } = ADDRESS.exec(word)?.groups ?? {};
   if (isAddress(host) && (port === undefined || (Number(port) > 0 && Number(port) < 65_536)))
     return { host, port: port === undefined ? null : Number(port) };
   throw new UsageError(
-    `--allow-address ${word} is not an address`,
+    `--${flag} ${word} is not an address`,
     'Write a name, an IP address or a network, with or without a port: kms.example.com:443, 10.0.8.0/24, [fd00::1]:8200',
   );
 }

@@ -126,11 +126,14 @@ function readSource({ scenario, flags }: RestoreCall): DrillSource {
 function readRequest(call: RestoreCall, steps: RunProgress, scratch: string): RestoreRequest {
   const { flags, targets, tool, isQuiet, clearProgress } = call;
   const source = readSource(call);
-  const allowed = splitCommas(flags['allow-address'] ?? []).map(parseAllowedAddress);
+  const readAddresses = (flag: 'allow-address' | 'allow-server-address') =>
+    splitCommas(flags[flag] ?? []).map((word) => parseAllowedAddress(word, flag));
+  const forServer = readAddresses('allow-server-address').map((each) => ({ ...each, isForServer: true }));
+  const allowed = [...readAddresses('allow-address'), ...forServer];
   const beforeMs = flags.before === undefined ? undefined : parseTime(flags.before);
   if (targets === null && allowed.length > 0)
     throw new UsageError(
-      '--allow-address needs targets, because the server on this machine has no network',
+      `--allow${forServer.length > 0 ? '-server' : ''}-address needs targets, because the server on this machine has no network`,
       'Name spares with --host, --statefulset or --container',
     );
   const showPhase = phaseLines(isQuiet);

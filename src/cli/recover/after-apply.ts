@@ -105,8 +105,8 @@ export function resultFindings(plan: RecoveryPlan): Finding[] {
 
 /** The warnings about a result that is built elsewhere, for which the old cluster is not probed. */
 export function copyFindings(plan: RecoveryPlan): Finding[] {
-  const warning = findProduct(plan)?.recovery.copyWarning;
-  return warning === undefined ? [] : [finding('copy-not-isolated', 'warn', warning.message, { fix: warning.fix })];
+  const warning = findProduct(plan)?.recovery.copy.warning ?? null;
+  return warning === null ? [] : [finding('copy-not-isolated', 'warn', warning.message, { fix: warning.fix })];
 }
 
 /** What is left to do by hand when a plan was applied, and on which hosts. */

@@ -13,6 +13,7 @@ export function* restorePlanScreen(plan: RestorePlan, style: Style): Lines {
   yield* table(style, hosts, [
     { header: 'TARGET', cell: ({ host }) => host },
     { header: 'NOW', cell: ({ found }) => found },
+    { header: 'RELEASE', cell: ({ release }) => release ?? '-' },
     { header: 'SERVICE', cell: ({ service }) => service, drop: 1 },
     { header: 'DATA', cell: ({ dataDir }) => dataDir, drop: 2 },
   ]);

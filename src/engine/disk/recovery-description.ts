@@ -1,3 +1,4 @@
+import type { CopyConduct } from '../model/copy-conduct.ts';
 import type { Finding } from '../model/finding.ts';
 import type { HostAdvice } from '../model/old-members.ts';
 import type { RecoveryPlan } from '../model/plan.ts';
@@ -110,12 +111,7 @@ export interface ProductRecovery {
   readonly hostAdvice: HostAdvice;
   /** After a recovery from a member's data, and after the restore of a snapshot. */
   readonly returningVoters: Readonly<Record<'recover' | 'restore', ReturningVoters>>;
-  /** What a restored server does outside its cluster, as sentences about "it". */
-  readonly restoreEffects?: readonly string[];
-  /** What those effects mean for an original that still serves. */
-  readonly copyEffects?: readonly string[];
-  /** What a recovered copy can still do to an old cluster that runs, and how to prevent that. */
-  readonly copyWarning?: { readonly message: string; readonly fix: string };
+  readonly copy: CopyConduct;
   /** The rules of findings about a file with which a server may refuse to start, and which it can do without. */
   readonly startBarriers: readonly string[];
   /** Programs that cache the cluster's data. A recovery restarts them where they are static pods. */

@@ -10,6 +10,8 @@ export interface RestorePlan extends Pick<DrillRestore, 'source' | 'snapshot' | 
     readonly host: string;
     readonly dataDir: string;
     readonly service: string;
+    /** The version of its server. Null if it is not known. */
+    readonly release: string | null;
     /** What was found there, in a few words. */
     readonly found: string;
   }[];

@@ -36,7 +36,7 @@ export const RUNNING = {
     },
     'target-in-use': {
       cause:
-        'A target of a restore drill holds data that clients may have written, cannot be read, or is a member of a cluster with other servers. Or the cut of an unfinished drill no longer stands, so its copy may be in real use.',
+        'A target of a restore drill holds data that clients may have written, cannot be read, or is a member of a cluster with other servers, by its own data or by the backup. Or the cut of an unfinished drill no longer stands, so its copy may be in real use.',
       remedy: 'Name spare servers that are installed and configured, and have no data.',
     },
     'empty-cluster': {
@@ -48,6 +48,26 @@ export const RUNNING = {
         'A restore drill cannot prove that its copy is cut off, and the product would act on other systems, as Vault revokes leases.',
       remedy:
         'Use hosts with nftables or iptables, or a network plugin that enforces policies. Override it only if the targets are isolated in another way.',
+    },
+    'host-shared': {
+      cause:
+        'A restore drill would hurt other programs on a spare: the cut has to take the whole host off the network, or keepalived could claim an address for the copy.',
+      remedy:
+        'Name a spare that runs nothing else, or run the server under a user of its own. Override it if production can do without those programs.',
+    },
+    'copy-runs-work': {
+      cause:
+        'A target of a restore drill is a Nomad client or has a kube-apiserver, so the jobs or pods of the backup would start there.',
+      remedy: 'Turn that off for the time of the drill.',
+    },
+    'copy-needs-address': {
+      cause:
+        'The copy of a restore drill cannot serve without its key service or its audit device, which the cut bars.',
+      remedy: 'If the copy may use that service, name it with `--allow-server-address`.',
+    },
+    'release-too-old': {
+      cause: 'The server on a target of a restore drill is too old to start on the backup.',
+      remedy: 'Install the release that the cluster runs.',
     },
     'scaled-down': {
       cause:

@@ -48,6 +48,7 @@ export const OVERRIDES = {
   'drill run': [
     'cut-unproven',
     'empty-cluster',
+    'host-shared',
     'unverified-snapshot',
     'forced-recovery',
     'transaction-in-doubt',

@@ -41,6 +41,15 @@ export interface Host {
    * @param isLocked Whether a call that does not end holds the lock.
    */
   guard?(script: string | null, isLocked?: boolean): void;
+  /** Set if a login can be repeated. */
+  readonly login?: {
+    /** Whether the tool cannot log in by itself, and uses a connection that the operator has opened. */
+    isBorrowed(): Promise<boolean>;
+    /** Returns the same host with a connection of its own. It fails where it would have to share one. */
+    openAnew(): Host;
+    /** The line with which the operator runs a command there as root, after a new login. */
+    formatAnew(line: string): string;
+  };
   /** Ends the connection. A later call opens a new one. */
   close(): Promise<void>;
 }

@@ -1,3 +1,4 @@
+import { PASSIVE_COPY } from '../../model/copy-conduct.ts';
 import { APPENDS_TO_LOG, type ProductRecovery, type StoreRecovery } from '../../disk/recovery-description.ts';
 import { HOST_ADVICE, RETURNING_VOTERS } from './recover/host-advice.ts';
 
@@ -31,6 +32,7 @@ export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
   returningVoters: RETURNING_VOTERS,
   startBarriers: [],
+  copy: PASSIVE_COPY,
   cachingPrograms: [],
   holdsOnlyDefaults: null,
   foundsWithoutRevision: false,

@@ -1,3 +1,5 @@
+import { type CopyConduct, PASSIVE_COPY } from '../../model/copy-conduct.ts';
+import { majorMinor } from '../../model/version.ts';
 import path from 'node:path';
 import { APPENDS_TO_LOG, type ProductRecovery, type StoreRecovery } from '../../disk/recovery-description.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -49,9 +51,25 @@ export const storeRecovery: StoreRecovery = {
   },
 };
 
+const COPY_CONDUCT: CopyConduct = {
+  ...PASSIVE_COPY,
+  // A kubelet leaves its pods running when their API server is gone.
+  work: {
+    what: 'the pods of the backup',
+    worker: 'a kube-apiserver',
+    programs: ['kube-apiserver'],
+    remedy: 'Stop it, or move its manifest out of /etc/kubernetes/manifests,',
+    isWorker: ([program = '']) => /(?:^|\/)kube-apiserver$/.test(program),
+    findInServer: () => null,
+  },
+  // A server ends with "cluster cannot be downgraded" if the data is of a later minor version.
+  findOldestRelease: ({ formatVersion }) => (typeof formatVersion === 'string' ? majorMinor(formatVersion) : null),
+};
+
 export const productRecovery: ProductRecovery = {
   hostAdvice: HOST_ADVICE,
   returningVoters: RETURNING_VOTERS,
+  copy: COPY_CONDUCT,
   startBarriers: [],
   cachingPrograms: ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'],
   holdsOnlyDefaults: async (dataDir) => (await dataDirectory()).holdsOnlyDefaults(dataDir),

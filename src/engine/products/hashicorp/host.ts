@@ -15,6 +15,7 @@ import { isRecord } from '../../model/is-record.ts';
 import { addAgentTokenSetting } from './agent-token.ts';
 import { CONSUL_IMAGES, VAULT_IMAGES } from './images.ts';
 import { SEAL_PLUGINS, SEALS } from './conditions.ts';
+import { addKeyServices } from './copy-conduct.ts';
 import { addListenerSettings, records } from './listener.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 import { CONSUL_TRIAL, NOMAD_TRIAL, VAULT_TRIAL } from './settings-trials.ts';
@@ -148,7 +149,7 @@ function usesRaft(settings: ReadonlyMap<string, string>): boolean {
 }
 
 /** Nomad cannot tell `false` from a value that is not set, so a later file never turns one of these off. */
-const STAY_ON = ['server.enabled', 'tls.http', 'tls.verify_https_client'];
+const STAY_ON = ['server.enabled', 'client.enabled', 'tls.http', 'tls.verify_https_client'];
 
 function addNestedSettings(settings: Settings, document: ConfigurationDocument): void {
   const areOn = STAY_ON.filter((name) => settings.get(name) === 'true');
@@ -162,12 +163,14 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
     settings.set(`server.${name}`, value);
   for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy', 'enable-token-persistence']))
     settings.set(`acl.${name}`, value);
+  for (const [name, value] of document.readBlock('client', ['enabled'])) settings.set(`client.${name}`, value);
   addAgentTokenSetting(settings, document);
   addJoinList(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);
   for (const name of ['ha_backend', 'ha_storage']) addVaultStorage(settings, 'ha-storage', document.content[name]);
   addListenerSettings(settings, document);
   addSealSettings(settings, document);
+  addKeyServices(settings, document);
   for (const name of areOn) settings.set(name, 'true');
 }
 

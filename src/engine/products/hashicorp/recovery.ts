@@ -5,15 +5,10 @@ import {
   type StoreRecovery,
   type TargetDescription,
 } from '../../disk/recovery-description.ts';
+import { COPY_CONDUCT } from './copy-conduct.ts';
 import { client } from './client.ts';
 import type { HashicorpKind } from './live/api.ts';
-import {
-  COPY_EFFECTS,
-  COPY_WARNINGS,
-  hostAdviceFor,
-  RESTORE_EFFECTS,
-  returningVotersFor,
-} from './recover/host-advice.ts';
+import { hostAdviceFor, returningVotersFor } from './recover/host-advice.ts';
 import { snapshots } from './snapshot-formats.ts';
 
 const TARGETS: readonly TargetDescription[] = [
@@ -123,9 +118,7 @@ export function productRecovery(product: HashicorpKind): ProductRecovery {
   return {
     hostAdvice: hostAdviceFor(product),
     returningVoters: returningVotersFor(product),
-    restoreEffects: RESTORE_EFFECTS[product],
-    copyEffects: COPY_EFFECTS[product],
-    copyWarning: COPY_WARNINGS[product],
+    copy: COPY_CONDUCT[product],
     startBarriers: product === 'consul' ? ['offline-too-long'] : [],
     cachingPrograms: [],
     holdsOnlyDefaults: null,

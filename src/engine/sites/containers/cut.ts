@@ -49,7 +49,7 @@ async function forecast(servers: CutServers, { allowed }: CutRequest): Promise<C
   const targets = await findTargets(servers);
   const plan = await planCut(targets);
   const refusal = new UsageError(
-    'containers are cut off by an internal network, which cannot let the addresses of --allow-address through',
+    'containers are cut off by an internal network, which cannot let the addresses of --allow-address or --allow-server-address through',
     'Leave that flag out. If the servers need such an address, restore onto spare hosts or into a StatefulSet',
   );
   return {
@@ -57,6 +57,7 @@ async function forecast(servers: CutServers, { allowed }: CutRequest): Promise<C
     obstacles: allowed.length > 0 && plan.kind !== 'none' ? [refusal] : [],
     warnings: plan.kind === 'move' ? warnOfUnseenAddresses(targets) : [],
     means: MEANS[plan.kind],
+    open: [],
     gap: plan.kind === 'none' ? plan.gap : null,
   };
 }

@@ -6,8 +6,12 @@ import type { HostServer } from '../servers/find-server.ts';
 export type CutServers = readonly HostServer[];
 
 export interface CutRequest {
-  /** What else the copy may reach, from `--allow-address`. */
+  /** What else may be reached, from `--allow-address` and `--allow-server-address`. */
   readonly allowed: readonly AllowedAddress[];
+  readonly overrides?: readonly string[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Tells the operator what to do while the cut waits for that. */
+  readonly onWarning?: ((text: string) => void) | undefined;
 }
 
 export interface AllowedAddress {
@@ -15,6 +19,8 @@ export interface AllowedAddress {
   readonly host: string;
   /** Null for all ports. */
   readonly port: number | null;
+  /** Set if it is meant for the restored server. Otherwise it is for its host, where the platform has one to cut. */
+  readonly isForServer?: boolean;
 }
 
 export interface CutForecast extends Forecast {
@@ -22,6 +28,8 @@ export interface CutForecast extends Forecast {
   readonly means: string;
   /** Why it is already known that no cut can be proven here, or null. */
   readonly gap: string | null;
+  /** Those of the allowed addresses that the copy itself could reach. */
+  readonly open: readonly AllowedAddress[];
 }
 
 export interface CutProof {
@@ -62,6 +70,11 @@ export interface Cut {
    * @throws {InspectorError} If it cannot tell.
    */
   read(servers: CutServers): Promise<CutState[]>;
+  /**
+   * Ends what stopped servers have started, so that nothing of a copy meets the network. Absent where a stop does that.
+   * @throws {InspectorError} If a process is left.
+   */
+  endProcesses?(servers: CutServers): Promise<void>;
   /** Removes the cut, and then the record. It starts and stops no server that it can leave as it is. */
   lift(servers: CutServers): Promise<void>;
 }

@@ -1,4 +1,5 @@
-// The cut on machines that ssh reaches: firewall rules for the whole host, which systemd loads again before the server.
+// The cut on machines that ssh reaches: firewall rules for the server's user, or else for the whole host, which
+// systemd loads again before the server.
 import { randomBytes } from 'node:crypto';
 import os from 'node:os';
 import { InspectorError, UnreachableError } from '../../errors.ts';
@@ -9,22 +10,26 @@ import { orElse } from '../../system/or-else.ts';
 import { settleAll } from '../../system/parallel.ts';
 import { joinAddress } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
-import { checkHost, type Host, HostError } from '../host.ts';
+import { type Host, HostError, type Reach } from '../host.ts';
 import { loadScript } from '../kept-rules/kept-rules.ts';
 import { runTask } from '../task.ts';
-import { openHost } from '../transports.ts';
+import { tryConnection } from '../try-connection.ts';
 import type { Cut, CutProof, CutRequest, CutServers, CutState } from './cut.ts';
-import { parseProbeCount, PROBE_PORT, renderRules } from './firewall.ts';
+import { parseProbeCount, PROBE_PORT, renderHostRules, renderServerRules } from './firewall.ts';
 import { type HostCutPlan, planHostCuts } from './host-plan.ts';
 import { spellAddress, surveyForCut } from './host-survey.ts';
+import type { Account } from './neighbours.ts';
+import { planNewLogin } from './new-login.ts';
 
-/** New rules take themselves back after this time, unless a new login has shown that they lock nobody out. */
-const TRIAL_SECONDS = 30;
-const LOGIN_MS = 20_000;
 const PROBE_MS = 2000;
+const RUN_AS =
+  'user=$1 group=$2 text=$3; shift 3; cd /; exec setpriv --reuid "$user" --regid "$group" --clear-groups sh -c "$text" sh "$@"';
 
 /** What the probe needs to know of the plan. It is stored with the rules, because names may resolve differently later. */
-type Summary = Pick<HostCutPlan, 'probeAddress' | 'exceptions' | 'gap'>;
+type Summary = Pick<HostCutPlan, 'probeAddress' | 'exceptions' | 'gap'> & {
+  /** Null if the whole host is cut off. */
+  readonly account: Account | null;
+};
 
 const script = (name: string): string => shellScript(`sites/cut/shell/${name}.sh`);
 
@@ -37,36 +42,32 @@ async function plan(servers: CutServers, request: CutRequest): Promise<HostCutPl
   return planHostCuts(surveys, request, ofThisMachine);
 }
 
-/** The open connection proves nothing: a login may need a directory service, and so may sudo. */
-async function logInAgain({ target }: Host): Promise<void> {
-  const fresh = openHost(target);
-  const timer = setTimeout(() => void fresh.close(), LOGIN_MS);
-  try {
-    await checkHost(fresh);
-  } finally {
-    clearTimeout(timer);
-    await fresh.close();
-  }
+function render({ survey: { program }, ofServer, passages }: HostCutPlan): string {
+  if (program === null) return '';
+  return ofServer === null ? renderHostRules(program, passages) : renderServerRules(program, passages, ofServer);
 }
 
-async function imposeOn(host: Host, hostPlan: HostCutPlan, record: string): Promise<void> {
-  const { survey, passages, probeAddress, exceptions, gap } = hostPlan;
-  const summary: Summary = { probeAddress, exceptions, gap };
-  const rules = survey.program === null ? '' : renderRules(survey.program, passages);
+async function imposeOn(host: Host, hostPlan: HostCutPlan, record: string, request: CutRequest): Promise<void> {
+  const { survey, probeAddress, exceptions, gap } = hostPlan;
+  const { account } = survey.neighbours;
+  const summary: Summary = { probeAddress, exceptions, gap, account: typeof account === 'string' ? null : account };
+  const rules = render(hostPlan);
   const bytes = Buffer.from(record);
   const trial = randomBytes(6).toString('hex');
-  const args = [String(bytes.length), JSON.stringify(summary), rules, trial, String(TRIAL_SECONDS), script('watch')];
+  const login = await planNewLogin(host, trial, request);
+  const args = [String(bytes.length), JSON.stringify(summary), rules, trial, String(login.seconds), script('watch')];
   try {
     await runTask(host, 'make the cut', script('try'), args, { input: [bytes], mayLeaveProcesses: true });
     if (rules === '') return;
-    await logInAgain(host);
+    // Rules for the server's user cannot lock anybody out.
+    if (summary.account === null) await login.prove();
   } catch (error) {
     if (!(error instanceof HostError) || rules === '') throw error;
     const isTakenBack = await host.run(script('take-back'), [trial], { timeoutMs: 5000 }).then(
       ({ code }) => code === 0,
       (failure: unknown) => (failure instanceof InspectorError ? false : Promise.reject(failure)),
     );
-    const outcome = isTakenBack ? 'was taken back' : `takes itself back within ${TRIAL_SECONDS} s`;
+    const outcome = isTakenBack ? 'was taken back' : `takes itself back within ${login.seconds} s`;
     throw new UnreachableError(
       `a new login to ${host.name} failed under the cut, which ${outcome}: ${error.message}`,
       'If ssh or sudo needs another machine there, such as an LDAP server or the relay of a tunnel, name it with --allow-address',
@@ -79,8 +80,10 @@ async function imposeOn(host: Host, hostPlan: HostCutPlan, record: string): Prom
 async function readCount(host: Host): Promise<Summary & { count: number | null }> {
   const [first = '', ...rules] = (await runTask(host, 'read the cut', script('count'))).split('\n');
   const stored: unknown = orElse(() => JSON.parse(first) as unknown, null);
-  const { probeAddress, exceptions, gap } = isRecord(stored) ? stored : {};
+  const { probeAddress, exceptions, gap, account } = isRecord(stored) ? stored : {};
+  const { name, uid, gid } = isRecord(account) ? account : {};
   return {
+    account: isRecord(account) ? { name: String(name), uid: Number(uid), gid: Number(gid) } : null,
     probeAddress: typeof probeAddress === 'string' ? (spellAddress(probeAddress)[0] ?? null) : null,
     exceptions: Array.isArray(exceptions) ? exceptions.map(String) : [],
     gap: gap === null || typeof gap === 'string' ? gap : `the summary of the cut on ${host.name} is damaged`,
@@ -88,23 +91,37 @@ async function readCount(host: Host): Promise<Summary & { count: number | null }
   };
 }
 
+function tryAs(host: Host, account: Account | null, address: string): Promise<Reach | null> {
+  if (account === null)
+    return host.reach(address, PROBE_MS).catch((error: unknown) => {
+      if (error instanceof HostError && error.fault === 'forwarding') return null;
+      throw error;
+    });
+  const run: Host['run'] = (text, args = [], options) =>
+    host.run(RUN_AS, [String(account.uid), String(account.gid), text, ...args], { ...options, asLoginUser: false });
+  return tryConnection({ run }, address, PROBE_MS);
+}
+
 /** A refusal alone could come from the other end, so the rule's own counter has to rise. */
-async function probeFrom(
-  host: Host,
-): Promise<{ doubt: string | null; address: string; exceptions: readonly string[] }> {
-  const { probeAddress, exceptions, gap, count } = await readCount(host);
-  if (count === null || probeAddress === null)
-    return { doubt: gap ?? `the rules on ${host.name} are not in force`, address: '', exceptions };
-  const address = joinAddress(probeAddress, PROBE_PORT);
-  const reach = await host.reach(address, PROBE_MS).catch((error: unknown) => {
-    if (error instanceof HostError && error.fault === 'forwarding') return null;
-    throw error;
-  });
-  if (reach === null) return { doubt: `no program on ${host.name} can try a connection`, address, exceptions };
-  if (reach === 'open') return { doubt: `${host.name} has reached ${address} despite the cut`, address, exceptions };
-  const isCounted = ((await readCount(host)).count ?? 0) > count;
-  const doubt = isCounted ? gap : `the connection from ${host.name} to ${address} failed, but not at the cut`;
-  return { doubt, address, exceptions };
+async function probeFrom(host: Host) {
+  const { probeAddress, exceptions, gap, count, account } = await readCount(host);
+  const address = probeAddress === null ? '' : joinAddress(probeAddress, PROBE_PORT);
+  const findDoubt = async (): Promise<string | null> => {
+    if (count === null || address === '') return gap ?? `the rules on ${host.name} are not in force`;
+    const reach = await tryAs(host, account, address);
+    if (reach === null) return `no program on ${host.name} can try a connection`;
+    if (reach === 'open') return `${host.name} has reached ${address} despite the cut`;
+    const isCounted = ((await readCount(host)).count ?? 0) > count;
+    return isCounted ? gap : `the connection from ${host.name} to ${address} failed, but not at the cut`;
+  };
+  return { doubt: await findDoubt(), address, exceptions, account };
+}
+
+/** Says to whom the rules apply. */
+function describeScope(plans: readonly HostCutPlan[]): string {
+  const whole = plans.filter(({ ofServer }) => ofServer === null).map(({ survey }) => survey.host);
+  if (whole.length === plans.length) return 'for the whole of each host';
+  return `for the server's user on each host${whole.length === 0 ? '' : `, and for the whole of ${showList(whole)}`}`;
 }
 
 async function readState(host: Host): Promise<CutState> {
@@ -120,7 +137,8 @@ export const HOST_CUT: Cut = {
     const titles = programs.map((program) => (program === 'nft' ? 'nftables' : program));
     return {
       ...mergeForecasts(plans),
-      means: `${titles.length === 0 ? 'firewall' : titles.join(' or ')} rules on each host`,
+      means: `${titles.length === 0 ? 'firewall' : titles.join(' or ')} rules ${describeScope(plans)}`,
+      open: request.allowed.filter((each) => plans.some(({ open }) => open.includes(each))),
       gap: plans.find(({ gap }) => gap !== null)?.gap ?? null,
     };
   },
@@ -129,21 +147,31 @@ export const HOST_CUT: Cut = {
     const plans = await plan(servers, request);
     const [obstacle] = plans.flatMap(({ obstacles }) => obstacles);
     if (obstacle !== undefined) throw obstacle;
-    await settleAll(servers.flatMap(({ host }, at) => (plans[at] ? [imposeOn(host, plans[at], record)] : [])));
+    await settleAll(servers.flatMap(({ host }, at) => (plans[at] ? [imposeOn(host, plans[at], record, request)] : [])));
   },
 
   async probe(servers): Promise<CutProof> {
     const probes = await settleAll(servers.map(({ host }) => probeFrom(host)));
     const doubts = probes.flatMap(({ doubt }) => doubt ?? []);
     const addresses = showList([...new Set(probes.map(({ address }) => address))]);
+    const who = probes.some(({ account }) => account !== null) ? "the server's user on each host" : 'each host';
     return {
       isProven: doubts.length === 0,
-      detail: doubts[0] ?? `each host tried to connect to ${addresses}, and the cut counted and rejected that attempt`,
+      detail: doubts[0] ?? `${who} tried to connect to ${addresses}, and the cut counted and rejected that attempt`,
       exceptions: [...new Set(probes.flatMap(({ exceptions }) => exceptions))],
     };
   },
 
   read: (servers) => settleAll(servers.map(({ host }) => readState(host))),
+
+  async endProcesses(servers) {
+    const inUnits = servers.filter(({ service }) => service.kind === 'systemd');
+    await settleAll(
+      inUnits.map(({ host, service }) =>
+        runTask(host, 'end what the copy has started', script('end-processes'), [service.title]),
+      ),
+    );
+  },
 
   async lift(servers) {
     await settleAll(servers.map(({ host }) => runTask(host, 'remove the cut', script('lift'))));

@@ -3,13 +3,18 @@ import net from 'node:net';
 import { type InspectorError, UsageError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
 import { showList } from '../../model/measure-words.ts';
-import type { CutRequest } from './cut.ts';
-import type { Passage } from './firewall.ts';
+import type { AllowedAddress, CutRequest } from './cut.ts';
+import type { Passage, ServerCut } from './firewall.ts';
 import type { CutSurvey } from './host-survey.ts';
+import { matchNetworks, refuseSharedHost } from './shared-host.ts';
 
 export interface HostCutPlan {
   readonly survey: CutSurvey;
+  /** Null if the whole host is cut off. */
+  readonly ofServer: ServerCut | null;
   readonly passages: readonly Passage[];
+  /** The allowed addresses that are among them. */
+  readonly open: readonly AllowedAddress[];
   /** An address that the cut has to bar, and that is no server of production. Null if all candidates may be reached. */
   readonly probeAddress: string | null;
   readonly exceptions: readonly string[];
@@ -21,17 +26,17 @@ export interface HostCutPlan {
 /** These are reserved for documentation (RFC 5737 and RFC 3849), so no machine has them. */
 const UNUSED_ADDRESSES = ['192.0.2.1', '2001:db8::1'];
 
-/** A host loses its address without DHCP. Without VRRP, it would claim a virtual address that production holds. */
+/** A host loses its address without DHCP. Without VRRP, also inside AH, it would claim a virtual address of production. */
 const UPKEEP: readonly Passage[] = [
   { protocol: 'udp', localPort: 68, peerPort: 67 },
   { protocol: 'udp', localPort: 546, peerPort: 547 },
   { protocol: 'udp', peerPort: 123 },
   { protocol: 'vrrp' },
+  { protocol: 'ah' },
 ];
 
 const distinct = <T>(values: readonly T[]): T[] => [...new Set(values)];
 const isLocal = (address: string): boolean => /^(?:127\.|::1?$|0\.0\.0\.0$)/.test(address);
-const familyOf = (address: string): 'ipv4' | 'ipv6' => (net.isIPv4(address) ? 'ipv4' : 'ipv6');
 
 /** The addresses of a host that no other has. One that all have, as on `docker0`, may be production's too. */
 function findUnshared(survey: CutSurvey, all: readonly CutSurvey[]): string[] {
@@ -68,8 +73,9 @@ function passOutwards(peer: string | null, port: number | null): Passage[] {
   ];
 }
 
-function planDns({ resolvers }: CutSurvey): { passages: Passage[]; exceptions: string[] } {
-  const remote = resolvers.filter((address) => !isLocal(address));
+function planDns({ resolvers }: CutSurvey, isWholeHost: boolean): { passages: Passage[]; exceptions: string[] } {
+  // If only the server is cut off, a resolver on the host goes on as it is.
+  const remote = resolvers.filter((address) => !isWholeHost || !isLocal(address));
   if (remote.length > 0)
     return {
       passages: remote.flatMap((address) => passOutwards(address, 53)),
@@ -81,10 +87,14 @@ function planDns({ resolvers }: CutSurvey): { passages: Passage[]; exceptions: s
     : { passages: passOutwards(null, 53), exceptions: ['DNS on port 53 of any address'] };
 }
 
-function findGap({ host, program, isIpv6Open, unit }: CutSurvey, probeAddress: string | null): string | null {
+function findGap(survey: CutSurvey, probeAddress: string | null, open: readonly AllowedAddress[]): string | null {
+  const { host, program, isIpv6Open, unit, actsOutside, neighbours } = survey;
+  const unmeant = open.filter(({ isForServer }) => isForServer !== true).map((each) => printable(each.host));
   if (program === null) return `${host} has neither a working nft nor iptables`;
   if (isIpv6Open) return `${host} has IPv6, but neither nft nor ip6tables`;
   if (probeAddress === null) return `the allowed addresses leave none with which ${host} could test the cut`;
+  if (actsOutside && unmeant.length > 0 && typeof neighbours.account === 'string')
+    return `the server on ${host} could reach ${showList(unmeant)}, which is allowed only for its host. The rules cannot tell the two apart, because ${neighbours.account}`;
   return unit === null
     ? `no systemd unit that can be held starts the server on ${host}, so after a reboot it could start without the cut`
     : null;
@@ -92,35 +102,55 @@ function findGap({ host, program, isIpv6Open, unit }: CutSurvey, probeAddress: s
 
 /** The operator's address comes first, because the host is known to have a route to it. */
 function chooseProbeAddress(survey: CutSurvey, passages: readonly Passage[]): string | null {
-  const open = new net.BlockList();
-  for (const { peer, peerPort, opener } of passages) {
-    if (peer === undefined || peerPort !== undefined || opener === 'peer') continue;
-    const [address = '', bits = net.isIPv4(address) ? '32' : '128'] = peer.split('/');
-    open.addSubnet(address, Number(bits), familyOf(address));
-  }
-  const isBarred = (address: string): boolean =>
-    !isLocal(address) && !survey.own.includes(address) && !open.check(address, familyOf(address));
+  const isOpen = matchNetworks(
+    passages.flatMap(({ peer, peerPort, opener, localPort }) =>
+      peer === undefined || peerPort !== undefined || localPort !== undefined || opener === 'peer' ? [] : peer,
+    ),
+  );
+  const isBarred = (address: string): boolean => !isLocal(address) && !survey.own.includes(address) && !isOpen(address);
   const candidates = [...(survey.login === null ? [] : [survey.login.from]), ...UNUSED_ADDRESSES];
   return candidates.find((address) => !address.startsWith('fe80:') && isBarred(address)) ?? null;
 }
 
-function listWarnings(survey: CutSurvey, request: CutRequest, members: readonly string[]): string[] {
+function listWarnings(survey: CutSurvey, open: readonly AllowedAddress[], members: readonly string[]): string[] {
   const { host, login, networkMounts, own } = survey;
+  const isWholeHost = isCutWhole(survey);
   const foreign = distinct(survey.peerAddresses).filter(
     (each) => !isLocal(each) && ![...own, ...members].includes(each),
   );
-  const names = request.allowed.map((each) => each.host).filter((name) => net.isIP(name.replace(/\/.*/, '')) === 0);
+  const names = open.map((each) => each.host).filter((name) => net.isIP(name.replace(/\/.*/, '')) === 0);
   return [
-    login !== null &&
+    isWholeHost &&
+      login !== null &&
       isLocal(login.from) &&
       `The login to ${host} comes through an agent on that host. The cut ends that agent's connection, unless --allow-address names its service.`,
-    networkMounts.length > 0 &&
+    isWholeHost &&
+      networkMounts.length > 0 &&
       `${host} uses storage on the network (${printable(showList(networkMounts))}), which hangs during the cut unless --allow-address names its servers.`,
     foreign.length > 0 &&
       `The server on ${host} advertises ${showList(foreign)}, which that host does not have. The other members reach it there only if --allow-address names it.`,
     names.length > 0 &&
       `The cut allows the addresses that ${showList(distinct(names))} ${distinct(names).length === 1 ? 'has' : 'have'} when it is made. If they change often, allow their network.`,
   ].filter((warning) => warning !== false);
+}
+
+const isCutWhole = ({ neighbours }: CutSurvey): boolean => typeof neighbours.account === 'string';
+
+/** The traffic of the copy alone, for hosts whose other programs are not cut off. */
+function passCopy({ ports }: CutSurvey, all: readonly CutSurvey[], callers: readonly string[]) {
+  const doors = all.flatMap((member) =>
+    findMemberAddresses(member, all).flatMap((peer) => member.ports.flatMap((port) => passOutwards(peer, port))),
+  );
+  const local = ports.flatMap((port) =>
+    passOutwards(null, port).map((each) => ({ ...each, isOnLoopback: true as const })),
+  );
+  const answers = [{ isOnLoopback: true as const }, ...callers.map((peer) => ({ peer }))].flatMap((side) =>
+    ports.flatMap((localPort): Passage[] => [
+      { ...side, ...passInwards(localPort) },
+      { ...side, protocol: 'udp', localPort },
+    ]),
+  );
+  return { passages: [...doors, ...local, ...answers], barred: [...doors, ...local].filter(({ opener }) => opener) };
 }
 
 /** @param ofThisMachine The addresses of the machine on which the tool runs. */
@@ -132,39 +162,51 @@ export function planHostCuts(
   const members = all.flatMap((survey) => findMemberAddresses(survey, all));
   // A member with several addresses may connect from any of them.
   const sources = all.flatMap((survey) => findUnshared(survey, all)).filter((address) => !members.includes(address));
+  const amongHosts: Passage[] = [
+    ...members.map((peer) => ({ peer })),
+    ...sources.map((peer) => ({ peer, protocol: 'tcp', opener: 'peer' }) as const),
+  ];
   return all.map((survey) => {
-    const { host, login, clientPort } = survey;
+    const { host, login, clientPort, ports, loginUid } = survey;
+    const { account } = survey.neighbours;
+    const isWholeHost = isCutWhole(survey);
     // Where sshd forbids forwarding, the tool connects directly, and thus not from the address of a jump host.
     const operator = login !== null && ofThisMachine.includes(login.from) ? [] : [...ofThisMachine];
     if (login !== null && !isLocal(login.from)) operator.push(login.from);
-    const dns = planDns(survey);
+    const dns = planDns(survey, isWholeHost);
+    const copy = passCopy(survey, all, [...members, ...sources]);
+    const open = request.allowed.filter(({ isForServer }) => isWholeHost || isForServer === true);
     const passages: Passage[] = [
-      ...members.map((peer) => ({ peer })),
-      ...sources.map((peer) => ({ peer, protocol: 'tcp', opener: 'peer' }) as const),
-      ...distinct([22, login?.port ?? 22]).map(passInwards),
+      ...(all.every(isCutWhole) ? amongHosts : copy.passages),
       ...(clientPort === null ? [] : operator.map((peer) => ({ peer, ...passInwards(clientPort) }))),
-      ...request.allowed.flatMap((each) =>
-        (survey.allowed[each.host] ?? []).flatMap((peer) => passOutwards(peer, each.port)),
-      ),
+      ...open.flatMap((each) => (survey.allowed[each.host] ?? []).flatMap((peer) => passOutwards(peer, each.port))),
       ...dns.passages,
-      ...UPKEEP,
+      ...(isWholeHost ? [...distinct([22, login?.port ?? 22]).map(passInwards), ...UPKEEP] : []),
     ];
     const probeAddress = chooseProbeAddress(survey, passages);
     const unknown = request.allowed.filter((each) => (survey.allowed[each.host] ?? []).length === 0);
+    const trusted = distinct([0, loginUid ?? 0]);
     return {
       survey,
+      ofServer: typeof account === 'string' ? null : { uid: account.uid, trusted, ports, barred: copy.barred },
       passages,
+      open,
       probeAddress,
-      exceptions: ['ssh logins to the hosts', ...dns.exceptions, 'DHCP, NTP, VRRP and neighbour discovery'],
-      gap: findGap(survey, probeAddress),
-      warnings: listWarnings(survey, request, members),
-      obstacles: unknown.map(
-        (each) =>
-          new UsageError(
-            `${host} finds no address for --allow-address ${printable(each.host)}`,
-            'Correct the name, or give its IP address or its network',
-          ),
-      ),
+      exceptions: isWholeHost
+        ? ['ssh logins to the hosts', ...dns.exceptions, 'DHCP, NTP, VRRP and neighbour discovery']
+        : [...dns.exceptions, 'the Unix sockets of the hosts'],
+      gap: findGap(survey, probeAddress, open),
+      warnings: listWarnings(survey, open, members),
+      obstacles: [
+        ...unknown.map(
+          (each) =>
+            new UsageError(
+              `${host} finds no address for ${each.isForServer === true ? '--allow-server-address' : '--allow-address'} ${printable(each.host)}`,
+              'Correct the name, or give its IP address or its network',
+            ),
+        ),
+        ...refuseSharedHost(survey, request),
+      ],
     };
   });
 }

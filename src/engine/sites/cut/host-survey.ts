@@ -8,6 +8,7 @@ import type { HostServer } from '../servers/find-server.ts';
 import { installedServer } from '../servers/installed-server.ts';
 import { runTask } from '../task.ts';
 import type { CutRequest } from './cut.ts';
+import { type Neighbours, parseNeighbours, readNeighbours } from './neighbours.ts';
 
 export interface CutSurvey {
   readonly host: string;
@@ -26,6 +27,12 @@ export interface CutSurvey {
   readonly peerAddresses: readonly string[];
   readonly clientAddresses: readonly string[];
   readonly clientPort: number | null;
+  /** All ports at which the server is used, by clients and by the other members. */
+  readonly ports: readonly number[];
+  readonly loginUid: number | null;
+  /** Whether a copy of its product acts on other systems. */
+  readonly actsOutside: boolean;
+  readonly neighbours: Neighbours;
   readonly resolvers: readonly string[];
   readonly networkMounts: readonly string[];
   /** The IP addresses or the network that each allowed host stands for there. */
@@ -47,19 +54,29 @@ function parseLogin(connection: string): CutSurvey['login'] {
 
 export async function surveyForCut(server: HostServer, request: CutRequest): Promise<CutSurvey> {
   const { host, product, settings } = server;
-  const identity = await (await product.loadJoinRules()).identity(installedServer(server));
+  const rules = await product.loadJoinRules();
+  const installed = installedServer(server);
+  const identity = await rules.identity(installed);
   const listener = product.client.readListener(settings);
   const split = (addresses: readonly string[]) => addresses.map((each) => splitAddress(addressOf(each)));
   const peers = split(identity.address?.split(',') ?? []);
   const clients = split(listener?.advertised == null ? [] : [listener.advertised]);
   const names = [...peers, ...clients, ...request.allowed].map((each) => each.host);
   const task = 'look at the network';
-  const [output, connection, { own, resolved }] = await Promise.all([
+  const [output, session, { own, resolved }, others, pids = null] = await Promise.all([
     runTask(host, task, shellScript('sites/cut/shell/survey.sh'), [findStartingUnit(server)]),
     // sudo does not pass this variable on.
-    runTask(host, task, 'printf %s "${SSH_CONNECTION-}"', [], { asLoginUser: true }),
+    runTask(host, task, 'id -u; printf %s "${SSH_CONNECTION-}"', [], { asLoginUser: true }),
     readNetwork(host, [...new Set(names.filter((name) => /^[\w:][\w.:-]*$/.test(name)))]),
+    readNeighbours(server),
+    server.findPids?.(),
   ]);
+  const [uid = '', connection = ''] = session.split('\n');
+  const loginUid = /^\d+$/.test(uid) ? Number(uid) : null;
+  const named = [listener?.port ?? 0, ...[...peers, ...clients].map(({ port }) => port)];
+  const ports = [...new Set([...named, ...(rules.ways?.listPeerPorts(installed.settings) ?? [])])].filter(
+    (port) => Number.isInteger(port) && port > 0 && port < 65_536,
+  );
   const values = (key: string): string[] => valuesIn(output, key);
   const resolve = (name: string): string[] =>
     (Object.hasOwn(resolved, name) ? (resolved[name] ?? []) : []).flatMap(spellAddress);
@@ -81,6 +98,17 @@ export async function surveyForCut(server: HostServer, request: CutRequest): Pro
     peerAddresses: peers.flatMap((each) => resolve(each.host)),
     clientAddresses: clients.flatMap((each) => resolve(each.host)),
     clientPort: listener?.port ?? null,
+    ports,
+    loginUid,
+    actsOutside: product.recovery.copy.effects.length > 0,
+    neighbours: parseNeighbours(others, {
+      kind: server.service.kind,
+      isPlain: server.program?.length === 1,
+      usesUnixSockets: [...installed.settings.values()].some((value) => value.includes('unix://')),
+      ports,
+      pids,
+      loginUid,
+    }),
     resolvers: values('resolver').flatMap(spellAddress),
     networkMounts: values('mount'),
     allowed: Object.fromEntries(request.allowed.map((each) => [each.host, resolveAllowed(each.host)])),

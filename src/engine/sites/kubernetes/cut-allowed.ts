@@ -1,4 +1,4 @@
-// Turns the addresses of `--allow-address` into rules of a NetworkPolicy, which knows no names.
+// Turns the allowed addresses into rules of a NetworkPolicy, which knows no names.
 import net from 'node:net';
 import { UsageError } from '../../errors.ts';
 import { shellScript } from '../../system/shell-script.ts';

@@ -64,17 +64,23 @@ export function findForeignPods({ metadata, spec }: StatefulSet, pods: readonly 
 /**
  * The names of the other policies that select a server and allow more than the cut does. Policies only add up.
  * @param servers The labels that each server has now, and those with which it is made.
+ * @param ownLabels Those that a server may give itself once it has data.
  */
 export function findOpeningPolicies(
   set: StatefulSet,
   servers: readonly { readonly now: Labels; readonly made: Labels }[],
   policies: readonly NetworkPolicy[],
+  ownLabels: readonly string[] = [],
 ): string[] {
   // A label that a server has given itself, such as vault-active, can have any value in a moment.
   const maySelect = (selector: LabelSelector): boolean =>
     servers.some(({ now, made }) =>
       requirementsOf(selector).every(
-        (each) => meets(now, each) || meets(made, each) || (each.key in now && !(each.key in made)),
+        (each) =>
+          meets(now, each) ||
+          meets(made, each) ||
+          ownLabels.includes(each.key) ||
+          (each.key in now && !(each.key in made)),
       ),
     );
   const staysInside = ({ from, to, ports = [] }: PolicyRule, direction: 'Ingress' | 'Egress'): boolean => {

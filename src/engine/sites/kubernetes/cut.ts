@@ -32,12 +32,12 @@ export const POD_CUT: Cut = {
       resultOrError(draftAllowed(first, request.allowed)),
     ]);
     const obstacles = [findHarm(workload, pods), allowed].filter((each) => each instanceof InspectorError);
-    const gap = (await findRefusal(workload)) ?? (await findGap(workload, pods));
+    const gap = (await findRefusal(workload)) ?? (await findGap(workload, pods, servers));
     // Pods take seconds to start, which can pass while the drill examines its targets and downloads the backup.
     if (workload.isLeased && gap === null && obstacles.length === 0)
       for (const host of hosts) host.prepareProbe(host === first ? 'with-witness' : 'alone');
     const means = `NetworkPolicies in the namespace ${workload.api.namespace}`;
-    return { means, gap, obstacles, warnings: warnOfApiServer(workload, request), edits: [] };
+    return { means, gap, open: request.allowed, obstacles, warnings: warnOfApiServer(workload, request), edits: [] };
   },
 
   async impose(servers, request, record) {
@@ -68,7 +68,9 @@ export const POD_CUT: Cut = {
       ...allowed.map(({ host, port }) => (port === null ? host : `port ${port} of ${host}`)),
     ];
     const findDoubt = async (): Promise<string | null> =>
-      (await findRefusal(workload)) ?? (await findGap(workload, await workload.api.list('pods'))) ?? probePods(hosts);
+      (await findRefusal(workload)) ??
+      (await findGap(workload, await workload.api.list('pods'), servers)) ??
+      probePods(hosts);
     const doubt = await resultOrError(findDoubt());
     if (doubt !== null)
       return { isProven: false, detail: doubt instanceof InspectorError ? doubt.message : doubt, exceptions };
@@ -76,7 +78,8 @@ export const POD_CUT: Cut = {
       (await host.openNetworkPlace()) instanceof Helper ? `a helper pod for ${host.name}` : host.name;
     const detail =
       `${showList(await Promise.all(hosts.map(nameOf)))} reached the port of a witness pod that the NetworkPolicies allow, ` +
-      'but not its other open port, and no other policy allows more';
+      'but not its other open port. No other NetworkPolicy allows more. Other addresses were not tried, and the ' +
+      "network plugin's own kinds of policy, such as those of Calico or Cilium, were not read";
     return { isProven: true, detail, exceptions };
   },
 
@@ -174,7 +177,7 @@ async function findRefusal({ api, object }: Workload): Promise<string | null> {
 }
 
 /** Why the policies would leave a way open even under a plugin that enforces them, or null. */
-async function findGap(workload: Workload, pods: readonly Pod[]): Promise<string | null> {
+async function findGap(workload: Workload, pods: readonly Pod[], [server]: CutServers): Promise<string | null> {
   const { api, name, object, podNames } = workload;
   const servers = podNames.map((each) => {
     const made = workload.podFromTemplate(each);
@@ -186,7 +189,8 @@ async function findGap(workload: Workload, pods: readonly Pod[]): Promise<string
   if (all.some(({ metadata }) => metadata.annotations?.[MORE_NETWORKS] !== undefined))
     return `the pods of ${name} have further networks (${MORE_NETWORKS}), to which no NetworkPolicy applies`;
   const labels = servers.map(({ made, now }) => ({ made: made.metadata.labels ?? {}, now: now.metadata.labels ?? {} }));
-  const opening = findOpeningPolicies(object, labels, await api.list('networkpolicies'));
+  const ownLabels = server?.product.recovery.copy.ownLabels ?? [];
+  const opening = findOpeningPolicies(object, labels, await api.list('networkpolicies'), ownLabels);
   if (opening.length === 0) return null;
   return (
     `the pods of ${name} are also selected by the NetworkPolicy ${showList(opening)}, and what that allows stays open ` +
@@ -199,7 +203,7 @@ function warnOfApiServer({ name, object }: Workload, { allowed }: CutRequest): s
   if (!hasToken || allowed.some(({ host }) => host.startsWith(API_SERVICE))) return [];
   return [
     `The cut also keeps ${name} from the Kubernetes API. If its servers need that to find each other (provider=k8s) ` +
-      `or to label their pods (service_registration), add --allow-address ${API_SERVICE}:443. The copy can then use ` +
+      `or to label their pods (service_registration), add --allow-server-address ${API_SERVICE}:443. The copy can then use ` +
       'every credential for that API which the backup holds.',
   ];
 }

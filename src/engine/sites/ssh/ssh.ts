@@ -94,6 +94,10 @@ export const SSH: Transport = {
  * @throws {UsageError} If that is not the name of a host.
  */
 export function sshHost(target: string): Host {
+  return openSsh(target, true);
+}
+
+function openSsh(target: string, mayShare: boolean): Host {
   const [, user, ...names] = TARGET.exec(target) ?? [];
   const name = names.find((each) => each !== undefined);
   if (name === undefined)
@@ -101,7 +105,7 @@ export function sshHost(target: string): Host {
       `"${target}" is not the name of a host`,
       'Write [user@]name, such as ops@etcd-1. A port or a jump host goes into the ssh configuration',
     );
-  const client = new SshClient(name, user === undefined ? name : `${user}@${name}`);
+  const client = new SshClient(name, user === undefined ? name : `${user}@${name}`, mayShare);
   return {
     abilities: MACHINE_ABILITIES,
     name,
@@ -111,6 +115,11 @@ export function sshHost(target: string): Host {
     reach: (address, timeoutMs, options) =>
       options?.toForward === true ? client.reachByForwarding(address, timeoutMs) : client.reach(address, timeoutMs),
     guard: (script, isLocked) => client.setGuard(script, isLocked),
+    login: {
+      isBorrowed: () => client.isBorrowed(),
+      openAnew: () => openSsh(target, false),
+      formatAnew: (line) => SSH.formatCommand(target, line).replace(/^ssh /, 'ssh -o ControlPath=none '),
+    },
     close: () => client.close(),
   };
 }
@@ -143,12 +152,18 @@ class SshClient {
   constructor(
     private readonly name: string,
     private readonly destination: string,
+    /** Whether it may use a connection that the operator has opened. */
+    private readonly mayShare: boolean,
   ) {
     this.sudo = new SudoSessions({ name, destination });
   }
 
   private get startMs(): number {
     return this.connectSeconds * 1000 + LOGIN_MS;
+  }
+
+  async isBorrowed(): Promise<boolean> {
+    return (await this.connect()).isBorrowed === true;
   }
 
   setGuard(script: string | null, isLocked = false): void {
@@ -311,7 +326,7 @@ class SshClient {
       }
       const route = await this.route();
       // Where a login takes a password or a second factor, the operator may have opened a shared connection.
-      if (route?.controlPath != null && (await this.ask(['-O', 'check'], CHECK_MS)) !== null)
+      if (this.mayShare && route?.controlPath != null && (await this.ask(['-O', 'check'], CHECK_MS)) !== null)
         return { args: borrowingArgs(route.controlPath), master: null, isBorrowed: true };
       if (hasTimedOut(end) && this.closings === closings && this.allowSecondTry(route)) continue;
       const error = explainFailure(this.name, this.destination, end, route);
@@ -331,7 +346,8 @@ class SshClient {
 
   /** Logs in, and leaves a session open that holds the connection for later calls. */
   private startMaster(socket: string | null): Promise<Link | Unfinished> {
-    const sharing = socket === null ? [] : ['-o', 'ControlMaster=yes', '-o', 'ControlPersist=no', '-S', socket];
+    const alone = this.mayShare ? [] : ['-o', 'ControlPath=none'];
+    const sharing = socket === null ? alone : ['-o', 'ControlMaster=yes', '-o', 'ControlPersist=no', '-S', socket];
     const master = this.start(sharing, LINE_RUNNER);
     // An ssh that is killed leaves its socket behind.
     if (socket !== null) master.once('exit', () => fs.rmSync(socket, { force: true }));
@@ -353,7 +369,7 @@ class SshClient {
         if (socket !== null && fs.existsSync(socket))
           return resolve({ args: ['-o', 'ControlMaster=no', '-S', socket], master });
         master.stdin.end();
-        resolve({ args: ['-o', 'ControlMaster=no'], master: null });
+        resolve({ args: ['-o', 'ControlMaster=no', ...alone], master: null });
       };
       for (const name of ['stdout', 'stderr'] as const)
         master[name].on('data', (chunk: Buffer) => {

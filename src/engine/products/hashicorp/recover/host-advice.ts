@@ -44,38 +44,3 @@ export function returningVotersFor(program: string): ProductRecovery['returningV
   const effect = program === 'vault' ? OBEYS_OLD_LEADER : `${OBEYS_OLD_LEADER} ${REJOINS_BY_GOSSIP}`;
   return { recover: { areIgnored: false, effect }, restore: { areIgnored: false, effect } };
 }
-
-/** What a restored server does outside its cluster as soon as it serves. */
-export const RESTORE_EFFECTS = {
-  consul: [],
-  nomad: ['Clients that reach it stop the allocations that were started after the snapshot'],
-  vault: [
-    'Once it is unsealed, it revokes the leases that have expired, in the real databases and clouds that it can reach',
-  ],
-} as const;
-
-export const COPY_EFFECTS = {
-  consul: [],
-  nomad: ['Clients that reach the copy stop allocations that the other cluster still runs'],
-  vault: ['The copy does not see renewals, so it revokes leases and credentials that the other cluster still uses'],
-} as const;
-
-const MERGES = 'the two clusters merge, and either leader can overwrite the data of the other';
-
-/** The ways to the old cluster that lie in a server's settings or in encrypted values, and so remain in a copy. */
-export const COPY_WARNINGS = {
-  consul: {
-    message: `If this server meets an agent of the old cluster while that still runs, ${MERGES}`,
-    fix: 'Beside a running cluster, give it an address of its own, and no retry_join, retry_join_wan or start_join',
-  },
-  nomad: {
-    message: `If this server meets a server of the old cluster while that still runs, ${MERGES}`,
-    fix:
-      'Beside a running cluster, give it an address of its own and no server_join, and turn off server_auto_join ' +
-      'and auto_advertise in its consul block',
-  },
-  vault: {
-    message: RESTORE_EFFECTS.vault[0],
-    fix: 'Beside a running cluster, give it an address of its own, on a network without a route to those systems',
-  },
-} as const;

@@ -7,7 +7,7 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { OPENBAO } from '../client.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import type { HashicorpKind } from '../live/api.ts';
-import { COPY_WARNINGS, RESTORE_EFFECTS } from './host-advice.ts';
+import { COPY_CONDUCT } from '../copy-conduct.ts';
 
 type StartAdvice = Pick<Recipe, 'start' | 'notes' | 'afterStart'>;
 
@@ -70,7 +70,8 @@ function consulAdvice({ address }: RaftServer, into: string): StartAdvice {
     start: `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === 8300 ? '' : ` -server-port ${port}`}`,
     notes: [
       'Start it without -bootstrap-expect above 1; its other settings as before. Only the ACL tokens from the time of the snapshot are valid',
-      `${COPY_WARNINGS.consul.message}. ${COPY_WARNINGS.consul.fix}`,
+      ...COPY_CONDUCT.consul.effects,
+      `${COPY_CONDUCT.consul.warning.message}. ${COPY_CONDUCT.consul.warning.fix}`,
     ],
   };
 }
@@ -102,8 +103,8 @@ function nomadAdvice(
       ...(needs.some(({ kind }) => kind === 'keystore')
         ? [`Before you start it, copy the keystore of an old server to ${path.posix.join(into, below, 'keystore')}`]
         : []),
-      ...RESTORE_EFFECTS.nomad,
-      `${COPY_WARNINGS.nomad.message}. ${COPY_WARNINGS.nomad.fix}`,
+      ...COPY_CONDUCT.nomad.effects,
+      `${COPY_CONDUCT.nomad.warning.message}. ${COPY_CONDUCT.nomad.warning.fix}`,
       `The start command below is for a first look: it uses no TLS, and serves the API at http://127.0.0.1:${port - 1}` +
         (hasService ? '. Put the original keyring block into keyring.hcl first' : ''),
     ],
@@ -137,7 +138,7 @@ function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [], fo
     notes: [
       `Its usual configuration must have node_id = ${JSON.stringify(id)} or no node_id, and cluster_addr = ` +
         `"https://${address}". Do not run "${program} operator init": the tokens from the time of the snapshot are valid`,
-      ...RESTORE_EFFECTS.vault,
+      ...COPY_CONDUCT.vault.effects,
       `The start command below is for a first look: it serves the API at http://${api}, without TLS` +
         (isAutomatic ? '. Put the original seal block into seal.hcl first' : ''),
     ],

@@ -24,7 +24,7 @@ const RECORD_MS = 2000;
 const UNKNOWN = 'unknown';
 const INTACT_CHECK = 'the backup is intact';
 /** These say nothing about the backup, or about a recovery from it. */
-const NO_VERDICT = ['cut-unproven', 'target-in-use'];
+const NO_VERDICT = ['cut-unproven', 'target-in-use', 'host-shared', 'copy-needs-address', 'release-too-old'];
 
 export interface RestoreResult {
   readonly record: DrillRecord;

@@ -135,10 +135,9 @@ export async function removeRemains(
 ): Promise<void> {
   if (record === null || own.length === 0) return cut.lift(servers);
   // A member that still ran would send its data to one that has been emptied.
-  await stopCopy(
-    own.map(({ server }) => server),
-    gate,
-  );
+  const copies = own.map(({ server }) => server);
+  await stopCopy(copies, gate);
+  await cut.endProcesses?.(copies);
   await settleAll(own.map(({ server, spare }) => gate.overwrite(spare.host, () => removeCopy(server, spare, record))));
   const restored = await findServers();
   await settleAll(

@@ -14,17 +14,21 @@ import { operatorName } from '../../../operations/steps/operator.ts';
 import { setDataAside } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { markCopy } from '../../../sites/data/drill-copy.ts';
+import { HostError } from '../../../sites/host.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { untilAborted } from '../../../system/wait.ts';
 import { listRunEvents } from '../../recover/report/statement.ts';
 import type { PreparedRun } from '../../recover/run/run.ts';
 import { RestoreAttempt, type RestoreResult } from './attempt.ts';
+import { refuseBackup } from './backup-fit.ts';
 import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy, stopOwnCopy } from './clean-up.ts';
+import { refuseOpenCut, requestCut } from './containment.ts';
 import { describeReached, type Download } from './download.ts';
-import { findTargets, type Located, planRestore, prepareRecovery, refuseOpenCut } from './plan.ts';
-import { CHECK_MS, type RestoreRequest, showAllowed, type Targets } from './request.ts';
-import { describeSpare, recordSpare, type Spare } from './spares.ts';
+import { explainFailure } from './explain-failure.ts';
+import { findTargets, type Located, type Planned, planRestore, prepareRecovery } from './plan.ts';
+import { CHECK_MS, type RestoreRequest, type Targets } from './request.ts';
+import { describeSpare, recordSpare } from './spares.ts';
 
 const CUT_CHECK = 'the copy is cut off';
 const CLEAN_CHECK = 'the copy is deleted';
@@ -89,13 +93,13 @@ class TargetDrill {
       member: null,
       address: null,
       dataDir: spare.host.dataDir,
-      version: null,
+      version: spare.release,
       found: describeSpare(spare),
       role: 'target',
     }));
     await attempt.measure(async (backup) => {
       const { recorder } = attempt;
-      await recorder.phase('cut off', () => this.cutOff(attempt, spares, backup));
+      await recorder.phase('cut off', () => this.cutOff(attempt, planned, backup));
       await recorder.phase('restore', () => this.recover(attempt, backup));
       await recorder.phase('check', () => this.check(attempt));
     });
@@ -104,23 +108,29 @@ class TargetDrill {
     return attempt.end(calls.lastFollowUps);
   }
 
-  private async cutOff(attempt: RestoreAttempt, spares: readonly Spare[], backup: Download): Promise<void> {
+  private async cutOff(attempt: RestoreAttempt, { spares, plan }: Planned, backup: Download): Promise<void> {
     const { recorder, restore, runId } = attempt;
     const { request } = this;
     const { servers, cut } = this.targets;
     const { gate } = this.change;
+    const [[unfit], recorded] = await Promise.all([
+      refuseBackup(spares, backup.snapshot),
+      settleAll(spares.map(recordSpare)),
+    ]);
+    if (unfit !== undefined) throw unfit;
+    const wanted = requestCut(request, servers);
     const record: CutRecord = {
       format: 1,
       runId,
       operator: operatorName(),
       startedAt: recorder.startedAt.toISOString(),
-      spares: await settleAll(spares.map(recordSpare)),
+      spares: recorded,
     };
     request.signal.throwIfAborted();
     await gate.confirmLock();
     this.record = record;
     this.calls.onRemains(true);
-    await cut.impose(servers, request, JSON.stringify(record));
+    await cut.impose(servers, wanted, JSON.stringify(record));
     const occupied = servers.filter(({ host }) =>
       record.spares.some((each) => each.host === host.name && each.hadFiles),
     );
@@ -129,11 +139,11 @@ class TargetDrill {
     const onIdle = (): void => {
       if (occupied.length === 0) preparing = this.prepare(attempt, backup, true).catch(() => null);
     };
-    const { isProven, detail, exceptions } = await cut.probe(servers, request, onIdle).finally(async () => {
+    const { isProven, detail, exceptions } = await cut.probe(servers, wanted, onIdle).finally(async () => {
       this.prepared = await preparing;
     });
     if (!isProven) await this.dropPrepared();
-    restore.cut = { isProven, detail, allowed: isProven ? [...new Set([...showAllowed(request), ...exceptions])] : [] };
+    restore.cut = { isProven, detail, allowed: isProven ? [...new Set([...plan.cut.allowed, ...exceptions])] : [] };
     recorder.check(CUT_CHECK, isProven || null, detail);
     const refusal = isProven ? null : refuseOpenCut(servers, request, detail);
     if (refusal !== null) throw refusal;
@@ -172,7 +182,12 @@ class TargetDrill {
     const { restore } = attempt;
     const prepared = this.prepared ?? (await this.prepare(attempt, backup, restore.cut?.isProven === true));
     restore.reached = describeReached(backup, prepared.replay);
-    const report = await prepared.execute();
+    const report = await prepared.execute().catch(async (error: unknown) => {
+      const isOfServer =
+        error instanceof InspectorError && !(error instanceof RefusedError || error instanceof HostError);
+      if (!isOfServer || error instanceof OvertakenError || this.request.signal.aborted) throw error;
+      throw await explainFailure(error, this.targets.servers, (text) => this.request.onWarning?.(text));
+    });
     const { healthy, wanted } = report.voters;
     if (report.state !== 'done')
       throw new CheckFailedError(`the restore ended with ${healthy} of ${wanted} voters`, '');

@@ -2,21 +2,24 @@
 import { hash } from 'node:crypto';
 import path from 'node:path';
 import { refuseSpares } from '../../../cluster/spares.ts';
-import { type InspectorError, RefusedError } from '../../../errors.ts';
+import type { InspectorError } from '../../../errors.ts';
 import type { DrillRestore } from '../../../model/drill-record.ts';
-import { mergeForecasts } from '../../../model/forecast.ts';
-import { asSentence, showList } from '../../../model/measure-words.ts';
+import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
+import { showList } from '../../../model/measure-words.ts';
 import type { RestorePlan } from '../../../model/restore-plan.ts';
 import { checkNewIdentity } from '../../../operations/rejoin/join.ts';
 import { checkCommand } from '../../../operations/steps/check-command.ts';
 import { loadCut } from '../../../sites/platforms.ts';
 import type { HostServer } from '../../../sites/servers/find-server.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import { describeNeeds } from '../../recover/run/backup.ts';
 import type { RunOptions } from '../../recover/run/options.ts';
 import { type PreparedRun, prepareRun } from '../../recover/run/run.ts';
 import { openRepository } from '../../repository/open.ts';
 import { findAllServers } from '../staging/drill-hosts.ts';
+import { refuseBackup } from './backup-fit.ts';
 import { type CutTargets, findRemains, type Remains } from './clean-up.ts';
+import { judgeOpenings, refuseOpenCut, refuseWork, requestCut } from './containment.ts';
 import { describeReached, type Download, download } from './download.ts';
 import { kindOfPoint } from './point.ts';
 import { listLimits, nameSource, type RestoreRequest, showAllowed, type Targets } from './request.ts';
@@ -43,18 +46,27 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
   const { servers, access, cut } = targets;
   const { checks } = request.source.file;
   const { product } = servers[0] as HostServer;
-  const [remains, { means, gap, ...ofCut }, ...others] = await Promise.all([
+  const wanted = requestCut(request, servers);
+  const [remains, ofCut, work, ...others] = await Promise.all([
     findRemains(targets),
-    cut.forecast(servers, request),
+    cut.forecast(servers, wanted),
+    settleAll(servers.map(refuseWork)),
     checkNewIdentity(servers[0] as HostServer, request).then((risk) => ({ warnings: risk === null ? [] : [risk] })),
     ...checks.map((command, at) => checkCommand(command, { what: `check ${at + 1}` })),
   ]);
+  const { means, gap, open } = ofCut;
   const spares = remains === null ? await examineSpares(servers, access) : [];
   const mayHaveFounded =
     servers.some(({ host }) => host.abilities.startsWhenMade) || isOverridden(request, 'empty-cluster');
   const refusals = [refuseSpares(spares, mayHaveFounded), gap === null ? null : refuseOpenCut(servers, request, gap)];
-  const { obstacles, warnings } = mergeForecasts([
+  // Nothing of this may keep an unfinished drill from being cleaned up. The targets are judged again after that.
+  const ofCopy = [
     { obstacles: refusals.filter((refusal) => refusal !== null) },
+    ...work,
+    judgeOpenings(servers, wanted, ofCut),
+  ];
+  const { obstacles, warnings } = mergeForecasts([
+    ...(remains === null ? ofCopy : ofCopy.map(({ warnings = [] }: Partial<Forecast>) => ({ warnings }))),
     ofCut,
     { warnings: describeUnnamed(remains) },
     ...others,
@@ -75,9 +87,10 @@ export async function planRestore(request: RestoreRequest, targets: Located): Pr
       host: host.name,
       dataDir: data.dataDir,
       service: service.title,
+      release: spares[at]?.release ?? null,
       found: spares[at] === undefined ? 'an unfinished drill' : describeSpare(spares[at]),
     })),
-    cut: { means, gap, allowed: showAllowed(request) },
+    cut: { means, gap, allowed: showAllowed({ allowed: open }) },
     checks,
     objectives: listLimits(request),
     unfinished: record && { operator: record.operator, startedAt: record.startedAt },
@@ -95,8 +108,7 @@ function describeUnnamed(remains: Remains | null): string[] {
 }
 
 const HAVE_KEYS =
-  'The servers start sealed. Have the unseal keys ready or give --unseal-command. With auto-unseal, name the key ' +
-  'service with --allow-address.';
+  'Without auto-unseal, the servers start sealed. Have the unseal keys ready, or give --unseal-command.';
 
 /** Adds the backup to the plan, and the obstacles that `recover run` finds. */
 export async function previewRestore(request: RestoreRequest, named: Targets): Promise<Planned> {
@@ -108,16 +120,19 @@ export async function previewRestore(request: RestoreRequest, named: Targets): P
   const risks = [...flaw, ...planned.plan.risks, ...describeNeeds(backup.snapshot)];
   const plan = { ...planned.plan, snapshot: backup.stored, risks };
   if (planned.remains !== null) return { ...planned, plan };
+  const unfit = await refuseBackup(planned.spares, backup.snapshot);
+  if (unfit.length > 0) return withObstacles({ ...planned, plan }, unfit);
   const own = { runId: 'drill', isCutOff: plan.cut.gap === null, isPreview: true };
   const prepared = await prepareRecovery(request, targets, backup, own);
   await prepared.release();
   const obstacles = prepared.conflict === null ? prepared.obstacles : [prepared.conflict];
   const reached = describeReached(backup, prepared.replay);
-  return {
-    ...planned,
-    obstacles,
-    plan: { ...plan, reached, obstacles: obstacles.map(({ message, hint }) => ({ message, hint })) },
-  };
+  return withObstacles({ ...planned, plan: { ...plan, reached } }, obstacles);
+}
+
+function withObstacles(planned: Planned, obstacles: readonly InspectorError[]): Planned {
+  const shown = obstacles.map(({ message, hint }) => ({ message, hint }));
+  return { ...planned, obstacles, plan: { ...planned.plan, obstacles: shown } };
 }
 
 /** The `recover run` that a disaster would call for these targets. */
@@ -147,22 +162,6 @@ export function prepareRecovery(
     dataOnHosts: true,
     drill: { runId, backup, isCutOff },
   });
-}
-
-/** Returns the refusal for a copy that would act on the outside world, or null. */
-export function refuseOpenCut(
-  servers: readonly HostServer[],
-  request: RestoreRequest,
-  why: string,
-): RefusedError | null {
-  const { product } = servers[0] as HostServer;
-  const [effect] = product.recovery.restoreEffects ?? [];
-  if (effect === undefined || isOverridden(request, 'cut-unproven')) return null;
-  return new RefusedError(
-    'cut-unproven',
-    `it is not proven that the copy would be cut off: ${why}`,
-    `A restored ${product.title} affects other systems. ${asSentence(effect)} If you have isolated the targets in another way, add --override cut-unproven`,
-  );
 }
 
 function isOverridden({ overrides = [] }: RestoreRequest, rule: string): boolean {

@@ -6,6 +6,7 @@ import { RefusedError } from '../../../errors.ts';
 import type { RecordedSpare } from '../../../model/cut-record.ts';
 import { answersWithoutCase } from '../../../operations/install/read-disk.ts';
 import { hostProbes, type SeenHost } from '../../../operations/observe/probes.ts';
+import { findInstalledVersion } from '../../../operations/rejoin/older-program.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { readMachineMark } from '../../../sites/machine-mark.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
@@ -14,21 +15,28 @@ import { settleAll } from '../../../system/parallel.ts';
 
 export interface Spare extends SpareFacts {
   readonly host: SeenHost;
+  /** The version of its server, if that can be found out. */
+  readonly release: string | null;
 }
 
 /** @throws {InspectorError} If one of them cannot be used. */
 export async function examineSpares(servers: readonly HostServer[], access: ClusterAccess): Promise<Spare[]> {
   if (servers[0] === undefined) return [];
   const { product } = servers[0];
-  const { hosts, failures } = await observeCluster(servers, hostProbes(access), { depth: 'diagnosis' });
+  const [{ hosts, failures }, installed] = await Promise.all([
+    observeCluster(servers, hostProbes(access), { depth: 'diagnosis' }),
+    settleAll(servers.map(findInstalledVersion)),
+  ]);
   if (failures[0] !== undefined) throw failures[0];
   const answers = answersWithoutCase(hosts, product, access);
   return settleAll(
     hosts.map(async (host): Promise<Spare> => {
-      if (showsClientData(host) || !mayHaveFiles(host)) return { host, disk: null };
+      const release =
+        installed[servers.findIndex((each) => each.host.name === host.name)] ?? host.state?.version ?? null;
+      if (showsClientData(host) || !mayHaveFiles(host)) return { host, release, disk: null };
       const disk = await answers.disk({ host: host.name });
       const isUnwritten = product.recovery.foundsWithoutRevision && (await answers.unwritten({ host: host.name }));
-      return { host, disk: { ...disk, isUnwritten } };
+      return { host, release, disk: { ...disk, isUnwritten } };
     }),
   );
 }

@@ -55,6 +55,7 @@ export async function findLeftDrill(hosts: readonly SurveyedHost[], options: Run
       const permit = { kind: 'confirmed-outage' } as const;
       const passes = await gate.admit(copies.map(({ name, server }) => ({ name, service: server.service, permit })));
       await settleAll(passes.map((pass) => pass.stop()));
+      await cut.endProcesses?.(copies.map(({ server }) => server));
       await settleAll((isKept ? [] : copies).map((host) => setCopyAside(host, `${drills.get(host)}-left`, gate)));
       await cut.lift(servers);
     },

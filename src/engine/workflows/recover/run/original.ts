@@ -20,7 +20,7 @@ export async function judgeOriginal(
   if (sign === null) return { serves: false, forecast: {} };
   const harm = [
     'A restore onto these hosts makes a copy beside it',
-    ...(survey.hosts[0]?.server.product.recovery.copyEffects ?? []),
+    ...(survey.hosts[0]?.server.product.recovery.copy.harmToOriginal ?? []),
     `To test the backup, use ${commandText('drill run', ['restore'])}, which cuts the copy off first`,
   ].join('. ');
   if (course.source === null || course.renewsLog || options.overrides?.includes('original-serves') === true)

@@ -408,7 +408,7 @@ export function describeAlarms({ alarms }: RestoreReport): string[] {
 
 /** The notes of the restore itself are left out. They tell the operator of `snapshot restore` how to start the result. */
 export function describeRestoreEffects({ server: { product } }: SurveyedHost): string[] {
-  return (product.recovery.restoreEffects ?? []).map(
+  return product.recovery.copy.effects.map(
     (effect) => `The restored ${product.title} affects other systems. ${effect}.`,
   );
 }
