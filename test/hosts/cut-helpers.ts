@@ -58,7 +58,17 @@ export async function countPackets(
 }
 
 /** Whether machine `n` can open a TCP connection within a second. */
-export async function connects(bed: Bed, n: number, address: string, port: number): Promise<boolean> {
-  const script = 'timeout 1 bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2"';
-  return (await bed.tryRoot(n, script, address, String(port))).code === 0;
+export async function connects(bed: Bed, n: number, address: string, port: number, user = 'root'): Promise<boolean> {
+  const script = 'setpriv --reuid "$3" timeout 1 bash -c \'exec 3<>"/dev/tcp/$0/$1"\' "$1" "$2"';
+  return (await bed.tryRoot(n, script, address, String(port), user)).code === 0;
+}
+
+/** Lets the unit of the server name root, so that a cut has to apply to the whole host. */
+export async function runAsRoot(bed: Bed, n: number): Promise<void> {
+  const directory = `/etc/systemd/system/${bed.installer.service}.service.d`;
+  await bed.root(
+    n,
+    'mkdir -p "$1"; printf "[Service]\\nUser=root\\n" >"$1/root.conf"; systemctl daemon-reload',
+    directory,
+  );
 }

@@ -8,7 +8,12 @@ import { RECORD } from './cut-helpers.ts';
 
 const [targets = '', allowed = '[]', ...calls] = process.argv.slice(2);
 const hosts = targets.split(',').map(sshHost);
-const request = { allowed: JSON.parse(allowed) as AllowedAddress[] };
+// The tests themselves hold connections open on the hosts.
+const request = {
+  allowed: JSON.parse(allowed) as AllowedAddress[],
+  overrides: ['host-shared'],
+  onWarning: console.error,
+};
 const servers = await Promise.all(hosts.map((host) => findServer(host, {})));
 const results: Record<string, unknown> = {};
 const ms: Record<string, number> = {};

@@ -3,7 +3,7 @@ import type { Context } from 'mocha';
 import { readPage } from '../helpers/manual.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { type Bed, LAPTOP, useBed, waitFor } from './bed/bed.ts';
-import { callCut, connects, countPackets, firewallMissing, RECORD } from './cut-helpers.ts';
+import { callCut, connects, countPackets, firewallMissing, RECORD, runAsRoot } from './cut-helpers.ts';
 import { KUBEADM_BED } from './kubeadm-helpers.ts';
 
 /** Hosts 1 and 2 are cut off. Host 3 stands for production. */
@@ -45,8 +45,40 @@ for (const program of ['nft', 'iptables-nft', 'iptables-legacy']) {
     });
     const flush = program === 'nft' ? 'nft flush ruleset' : 'iptables -F';
 
-    it('bars all but the members, the operator and what is allowed, in both directions and both families', async () => {
+    it("holds only the server's user to the members' ports, and keeps other users from the copy", async () => {
       for (const n of [1, 2, 3]) await bed().root(n, `ip address add ${six(n)}/64 dev eth0 nodad`);
+      const [own, member, outside] = [bed().address(1), bed().address(2), bed().address(3)];
+      const { probe, error } = await callCut(bed(), COPY, ['impose', 'probe'], [{ host: outside, port: 22 }]);
+      assert.deepEqual([error, probe.isProven], [undefined, true], probe.detail);
+      const counted = await countPackets(bed(), 3, [own, six(1)]);
+      for (const address of [outside, six(3)])
+        await bed().tryRoot(1, `setpriv --reuid etcd ${SEND_UDP}`, address, '2380');
+      const reach = (user: string, ...places: [string, number][]) =>
+        Promise.all(places.map(([address, port]) => connects(bed(), 1, address, port, user)));
+      const ofHosts: [string, number][] = [
+        [outside, 22],
+        [member, 22],
+        ['127.0.0.1', 22],
+      ];
+      assert.deepEqual(await reach('etcd', ...ofHosts, [member, 2380]), [false, false, false, true]);
+      assert.ok(!(await connects(bed(), 3, own, 2379)));
+      assert.equal(await counted(), 0);
+      assert.deepEqual(await reach('nobody', ...ofHosts, [own, 2379], [member, 2379]), [
+        true,
+        true,
+        true,
+        false,
+        false,
+      ]);
+      await bed().put('beside', 'the cut', 1);
+      await callCut(bed(), COPY, ['impose'], [{ host: outside, port: 22, isForServer: true }]);
+      assert.deepEqual(await reach('etcd', [outside, 22]), [true]);
+      await assertLifted(bed());
+    });
+
+    it('bars all but the members, the operator and what is allowed, in both directions and both families', async () => {
+      // From here on, the cut applies to the whole host.
+      for (const n of COPY) await runAsRoot(bed(), n);
       const sendAll = async (): Promise<void> => {
         for (const address of [bed().address(3), six(3)]) {
           await connects(bed(), 1, address, 2380);
@@ -160,6 +192,7 @@ describe('the cut on hosts that are set up in other ways', () => {
   const bed = useBed({ product: 'etcd', hosts: 2, spares: 1 });
   const configureSsh = (text: string) => bed().laptop(`printf '${text}Host *\\n User ops\\n' >.ssh/config`);
   const hasRules = async (n: number): Promise<boolean> => (await bed().root(n, 'nft list ruleset')).includes('_cut');
+  before(() => Promise.all(COPY.map((n) => runAsRoot(bed(), n))));
   afterEach(() => configureSsh(''));
 
   it('opens no way to an address that the members share, or to a virtual one that moves to production', async () => {
@@ -204,6 +237,55 @@ describe('the cut on hosts that are set up in other ways', () => {
     await bed().root(1, 'rm /usr/local/bin/sudo');
   });
 
+  describe('with a connection that the operator has opened', () => {
+    const SHARE = 'Host *\\n ControlMaster auto\\n ControlPath ~/.ssh/shared-%%h\\n ControlPersist 5m\\n';
+    const askFirst = (command: string) =>
+      bed().root(
+        1,
+        'printf "#!/bin/bash\\n%s && cat /home/ops/.ssh/authorized_keys\\n" "$1" >/usr/local/bin/keys',
+        command,
+      );
+
+    beforeEach(async () => {
+      await askFirst(':');
+      const settings =
+        'AuthorizedKeysFile none\nAuthorizedKeysCommand /usr/local/bin/keys\nAuthorizedKeysCommandUser root';
+      await bed().root(
+        1,
+        'chmod 755 /usr/local/bin/keys; cd /etc/ssh; cp sshd_config before; echo "$1" >>sshd_config; systemctl reload ssh',
+        settings,
+      );
+      await configureSsh(SHARE);
+      await waitFor(
+        'a login',
+        async () => (await bed().laptop('ssh etcd-1 true </dev/null >/dev/null 2>&1')).code === 0,
+      );
+    });
+    afterEach(async () => {
+      await bed().laptop('ssh -O exit etcd-1');
+      await bed().root(1, 'cd /etc/ssh; mv before sshd_config; systemctl reload ssh');
+      await waitFor('sshd', () => connects(bed(), 3, bed().address(1), 22));
+      await assertLifted(bed());
+    });
+
+    it('does not take that for a new login', async () => {
+      // A stand-in for an sshd that asks a directory service.
+      await askFirst(`(exec 3<>/dev/tcp/${bed().address(3)}/22)`);
+      assert.match((await callCut(bed(), [1], ['impose'])).error ?? '', /new login to etcd-1 failed.*was taken back/);
+      assert.equal(await hasRules(1), false);
+    });
+
+    it('asks for a new login if only the operator can make one', async () => {
+      // A stand-in for a second factor.
+      await askFirst('[ -e /run/second-factor ]');
+      const running = bed().spawnScript('test/hosts/cut-script.ts', [bed().name(1), '[]', 'impose', 'read']);
+      await waitFor('the question', () => running.stderr.includes('minutes: '));
+      await bed().root(1, 'touch /run/second-factor');
+      assert.equal((await bed().laptop(/minutes: (.*)/.exec(running.stderr)![1]!)).code, 0);
+      assert.equal(JSON.parse((await running.ended).stdout).read[0].stands, true);
+    });
+  });
+
   it('takes itself back if the tool is killed before its new login', async () => {
     const stall = '#!/bin/sh\n[ ! -e /run/raft-inspector-cut ] || sleep 60\nexec /usr/bin/sudo "$@"';
     await bed().root(1, 'printf "%s\\n" "$1" >/usr/local/bin/sudo; chmod 755 /usr/local/bin/sudo', stall);
@@ -225,12 +307,15 @@ describe('the cut on hosts that are set up in other ways', () => {
     await assertLifted(bed());
   });
 
-  it('stores the record, and says that there is no cut, on a host without nft and iptables', async () => {
-    await bed().root(1, 'rm /usr/sbin/nft /usr/sbin/iptables /usr/sbin/ip6tables');
-    const { forecast, probe, read } = await callCut(bed(), COPY, ['forecast', 'impose', 'probe', 'read']);
-    assert.equal(forecast.gap, 'etcd-1 has neither a working nft nor iptables');
-    assert.deepEqual([probe.isProven, probe.detail, read[0]!.record === RECORD], [false, forecast.gap, true]);
-    await assertLifted(bed());
+  // This comes last, because it removes programs.
+  describe('without nft and iptables', () => {
+    it('stores the record, and says that there is no cut', async () => {
+      await bed().root(1, 'rm /usr/sbin/nft /usr/sbin/iptables /usr/sbin/ip6tables');
+      const { forecast, probe, read } = await callCut(bed(), COPY, ['forecast', 'impose', 'probe', 'read']);
+      assert.equal(forecast.gap, 'etcd-1 has neither a working nft nor iptables');
+      assert.deepEqual([probe.isProven, probe.detail, read[0]!.record === RECORD], [false, forecast.gap, true]);
+      await assertLifted(bed());
+    });
   });
 });
 

@@ -33,7 +33,7 @@ export interface ScheduledWork {
   readonly worker: string;
   /** The names of its programs. */
   readonly programs: readonly string[];
-  /** How to keep it from that. The name of a host follows. */
+  /** How to keep it from that, as a clause. */
   readonly remedy: string;
   /** Whether a command line of one of those programs is that of a worker. */
   isWorker(words: readonly string[]): boolean;

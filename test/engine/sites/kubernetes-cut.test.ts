@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { productNamed } from '../../../src/engine/products/index.ts';
 import { findForeignPods, findOpeningPolicies } from '../../../src/engine/sites/kubernetes/cut-policies.ts';
 import type { Labels, NetworkPolicy, Pod, StatefulSet } from '../../../src/engine/sites/kubernetes/objects.ts';
 
@@ -39,6 +40,13 @@ describe('other policies beside the cut of a StatefulSet', () => {
       };
       assert.deepEqual(findOpeningPolicies(SET, servers, [policy]), opens ? ['other'] : []);
     });
+
+  it('counts a label that an empty server has not given itself yet', () => {
+    const spec = { podSelector: where('vault-active', 'In', 'true'), policyTypes: ['Egress'], egress: [{}] };
+    const policies = [{ metadata: { name: 'other' }, spec }] as NetworkPolicy[];
+    const { ownLabels } = productNamed('vault').recovery.copy;
+    assert.deepEqual(findOpeningPolicies(SET, [{ made: LABELS, now: LABELS }], policies, ownLabels), ['other']);
+  });
 });
 
 describe('foreign pods in the cut of a StatefulSet', () => {

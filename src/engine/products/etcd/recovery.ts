@@ -58,7 +58,7 @@ const COPY_CONDUCT: CopyConduct = {
     what: 'the pods of the backup',
     worker: 'a kube-apiserver',
     programs: ['kube-apiserver'],
-    remedy: 'Stop it, or move its manifest out of /etc/kubernetes/manifests,',
+    remedy: 'stop the API server, or move its manifest out of /etc/kubernetes/manifests',
     isWorker: ([program = '']) => /(?:^|\/)kube-apiserver$/.test(program),
     findInServer: () => null,
   },

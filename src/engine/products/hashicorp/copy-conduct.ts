@@ -83,14 +83,14 @@ const nomad = {
     what: 'the jobs of the backup',
     worker: 'another Nomad agent, which may be a client',
     programs: ['nomad'],
-    remedy: 'Stop that agent',
+    remedy: 'stop that agent',
     isWorker: (words) => /(?:^|\/)nomad$/.test(words[0] ?? '') && words[1] === 'agent',
     findInServer: (settings) =>
       ['client.enabled', 'client', 'dev'].some((name) => settings.get(name) === 'true')
         ? {
             reason: 'is also a Nomad client',
             remedy:
-              'Turn the client off, by "enabled = false" in every client block and without the flag -client, and restart a running server',
+              'set "enabled = false" in every client block, leave out the flag -client, and restart the server if it runs',
           }
         : null,
   },

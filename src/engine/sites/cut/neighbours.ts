@@ -88,7 +88,7 @@ export function parseNeighbours(output: string, server: KnownServer): Neighbours
     sockets: values('has').includes('ss')
       ? foreign.filter(isHurt).map(({ program, peer }) => ({ program, peer }))
       : null,
-    containers: Math.max(0, Number(values('containers')[0] ?? 0) - Number(hasOwnContainer)),
+    containers: Math.max(0, values('container').length - Number(hasOwnContainer)),
     isTracked: values('tracks').length > 0 && all.some(({ program }) => program === 'keepalived'),
     strays: ['inactive', 'failed'].includes(values('ActiveState')[0] ?? '') ? values('left') : [],
     hasRemains: values('remains').length > 0,

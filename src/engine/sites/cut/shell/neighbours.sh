@@ -6,14 +6,20 @@
 if [ -n "$1" ]; then
   systemctl show -p User -p DynamicUser -p PrivateNetwork -p NetworkNamespacePath -p ActiveState -- "$1" | tr = ' '
   # With these prefixes, a command keeps the rights of root.
-  ! systemctl cat -- "$1" | grep -q '^ *ExecStart *= *[-@:]*[+!]' || echo privileged yes
+  systemctl cat -- "$1" | while IFS='= ' read -r key command; do
+    [ "$key" != ExecStart ] || case ${command%%/*} in *[+!]*) echo privileged yes ;; esac
+  done
   list_unit_processes "$1" | while read -r pid; do printf 'inside %s\nleft %s\n' "$pid" "$pid"; done
   user=$(systemctl show -p User -- "$1")
   if [ "$user" != User= ] && uid=$(id -u -- "${user#*=}" 2>/dev/null); then
     echo account "$uid" "$(id -g -- "${user#*=}")"
-    grep -l "^Uid:.${uid}[[:space:]]" /proc/[0-9]*/status 2>/dev/null | tr -dc '0-9\n' | while read -r pid; do
-      echo owned "$pid"
-    done
+    for p in /proc/[0-9]*; do
+      while read -r key real effective _; do
+        [ "$key" = Uid: ] || continue
+        case $uid in "$real" | "$effective") echo owned "${p#/proc/}" ;; esac
+        break
+      done <"$p/status"
+    done 2>/dev/null
   fi
 fi
 ! has setpriv || echo has setpriv
@@ -26,5 +32,9 @@ if has ss; then
 fi
 # A server that keeps failing has a new process by now.
 [ -z "$1" ] || list_unit_processes "$1" | while read -r pid; do echo inside "$pid"; done
-echo containers "$(ip -o link show type veth 2>/dev/null | grep -c -e ' master ' -e ': cali' -e ': lxc')"
-! grep -r -q -E '^[[:space:]]*(vrrp_script|vrrp_track_process)' /etc/keepalived 2>/dev/null || echo tracks keepalived
+ip -o link show type veth 2>/dev/null | while read -r _ link rest; do
+  case "$link $rest" in cali* | lxc* | *' master '*) echo container "$link" ;; esac
+done
+cat /etc/keepalived/*.conf /etc/keepalived/*/* 2>/dev/null | while read -r word _; do
+  case $word in vrrp_script | vrrp_track_process) echo tracks keepalived ;; esac
+done

@@ -81,7 +81,7 @@ function refuseWithoutKeys({ type, address }: KeyService): RefusedError {
 
 /** Refuses a target on which the work that the copy schedules would run. */
 export async function refuseWork(server: HostServer): Promise<Partial<Forecast>> {
-  const { host, product } = server;
+  const { host, product, service } = server;
   const { work } = product.recovery.copy;
   if (work === null) return {};
   const refuse = (reason: string, remedy: string): Partial<Forecast> => ({
@@ -89,7 +89,7 @@ export async function refuseWork(server: HostServer): Promise<Partial<Forecast>>
       new RefusedError(
         'copy-runs-work',
         `${reason}. It would start ${work.what}, which go on running after the drill`,
-        `Nothing was changed. ${remedy} on ${host.name} for the time of the drill`,
+        `Nothing was changed. Do this on ${host.name} for the time of the drill: ${remedy}`,
       ),
     ],
   });
@@ -100,7 +100,8 @@ export async function refuseWork(server: HostServer): Promise<Partial<Forecast>>
   const processes = await listProcesses(host, work.programs);
   // The server's own processes are asked for later, so that one that keeps failing is among them.
   const [pids = [], dependents] = await Promise.all([server.findPids?.(), findDependents(server)]);
-  const isOwn = ({ pid, unit }: HostProcess): boolean => pids.includes(pid) || unit === server.service.title;
+  const isOwn = ({ pid, unit }: HostProcess): boolean =>
+    service.kind === 'systemd' ? unit === service.title : pids.includes(pid);
   const isThere =
     work.programs.some((name) => dependents.names.includes(name)) ||
     processes.some((each) => work.isWorker(each.words) && !isOwn(each));

@@ -90,7 +90,7 @@ describe('--allow-address', () => {
   it('takes names, addresses and networks, with or without a port', () => {
     const words = ['kms.example.com:443', '192.0.2.0/24', '[fd00::1]:8200', 'fd00::/64', '192.0.2.0/24:53'];
     assert.deepEqual(
-      words.map(parseAllowedAddress).map(({ host, port }) => `${host} ${port}`),
+      words.map((word) => parseAllowedAddress(word)).map(({ host, port }) => `${host} ${port}`),
       ['kms.example.com 443', '192.0.2.0/24 null', 'fd00::1 8200', 'fd00::/64 null', '192.0.2.0/24 53'],
     );
   });
