@@ -3,12 +3,8 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import {
-  type Ending,
-  type Mode,
-  newAttempt,
-  withEnding,
-} from '../../src/engine/workflows/repository/attempts/attempt.ts';
+import type { Mode } from '../../src/engine/model/proof.ts';
+import { type Ending, newAttempt, withEnding } from '../../src/engine/workflows/repository/attempts/attempt.ts';
 import { findBasis } from '../../src/engine/workflows/repository/attempts/basis.ts';
 import {
   readFailedChecks,

@@ -5,16 +5,20 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { RefusedError } from '../../src/engine/errors.ts';
 import { type DrillRecord, drillRecordSchema } from '../../src/engine/model/drill-record.ts';
-import { summarizeHistory } from '../../src/engine/workflows/drill/history.ts';
+import { reportAttempt } from '../../src/engine/workflows/drill/attempt-report.ts';
+import { judgeHistory } from '../../src/engine/workflows/drill/judge-history.ts';
+import { withProof } from '../../src/engine/workflows/drill/old-records.ts';
+import { parsePeriod } from '../../src/engine/workflows/drill/period.ts';
+import { describeDrill } from '../../src/engine/workflows/drill/restore/record.ts';
+import { openDrill } from '../../src/engine/workflows/drill/source.ts';
+import { Recorder as Clock } from '../../src/engine/workflows/drill/timeline.ts';
 import { readRepositoryHistory } from '../../src/engine/workflows/drill/repository-history.ts';
 import { newAttempt, withEnding } from '../../src/engine/workflows/repository/attempts/attempt.ts';
 import { findBasis } from '../../src/engine/workflows/repository/attempts/basis.ts';
-import { hideCommands } from '../../src/engine/workflows/repository/attempts/drill-evidence.ts';
-import { beginDrillAttempt, type DrillAttempt } from '../../src/engine/workflows/repository/attempts/drill.ts';
-import { writeAttempt } from '../../src/engine/workflows/repository/attempts/objects.ts';
+import { Recorder } from '../../src/engine/workflows/repository/attempts/recorder.ts';
+import { hideCommands, writeAttempt } from '../../src/engine/workflows/repository/attempts/objects.ts';
 import { recordRestore } from '../../src/engine/workflows/repository/attempts/restore.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
-import { readDamage } from '../../src/engine/workflows/repository/damage.ts';
 import { readProtection } from '../../src/engine/workflows/repository/protection/status.ts';
 import { nameByTime, writeJson } from '../../src/engine/workflows/repository/record.ts';
 import { ensureBuilt, ROOT, runJson } from '../helpers/cli.ts';
@@ -47,10 +51,36 @@ describe('restore drills in the history of a repository', () => {
     await writeAttempt(store, withEnding(begun, { outcome, detail: outcome, basis }));
   }
 
-  const begin = (isChosenPoint = false) => beginDrillAttempt(store, { tool: '1', isChosenPoint });
-  const recordOf = ({ drillId }: DrillAttempt, more: Partial<DrillRecord> = {}) =>
-    restoreRecord({ drillId, engine: 'etcd', startedAt: new Date().toISOString(), ...more });
-  const read = () => readRepositoryHistory(store, () => 'again');
+  /** A drill that went well, as far as a test does not say otherwise. `end` records it. */
+  async function begin(isChosenPoint = false) {
+    const history = new Recorder(store, newAttempt('drill', isChosenPoint ? 'point' : 'manual', '1'));
+    await history.begin();
+    const basis = (await findBasis(await readCatalog(store)))!;
+    const { restore, hosts = [], checks, events = [] } = restoreRecord();
+    const recorder = new Clock();
+    recorder.checks.push(...checks);
+    recorder.events.push(...events);
+    const observed = { recorder, hosts, restore: restore!, product: 'etcd', notTested: [], passedAtMs: 5 };
+    const request = { source: openDrill('restore', undefined), repo: 'there', signal: new AbortController().signal };
+    const end = (course: object = {}, more: object = {}) => {
+      const usual = { backup: { completeAtMs: Date.now() - 1000 }, failure: null, lastFollowUps: [] };
+      return history.end({
+        ...describeDrill(observed, request as never, { ...usual, ...course } as never),
+        basis,
+        ...more,
+      });
+    };
+    return { ...observed, history, request, end };
+  }
+  const failure = (error: unknown, problem = '') => ({ failure: { verdict: 'fail', problem, error } });
+  const read = (own: DrillRecord[] = []) => readRepositoryHistory(store, () => 'again', own);
+  async function judgeRuns(own: DrillRecord[] = []) {
+    const [history, now] = [await read(own), new Date()];
+    return judgeHistory(
+      { ...history, repositories: [history] },
+      { period: parsePeriod(undefined, now), now, warnings: [] },
+    );
+  }
   const judge = async () => readProtection(store, await readCatalog(store));
   const verdict = async () => (await judge()).checks.find(({ name }) => name === 'restore')!;
 
@@ -78,7 +108,10 @@ describe('restore drills in the history of a repository', () => {
       assert.deepEqual(await restore({}), []);
       assert.equal((await verdict()).ok, true);
       const { records, findings } = await read();
-      assert.deepEqual([records.length, findings.map(({ rule }) => rule)], [1, ['real-restore']]);
+      assert.deepEqual([records.length, findings.map(({ rule }) => rule)], [2, ['real-restore']]);
+      const { backups, standings, due } = await judgeRuns();
+      assert.deepEqual([backups[0]?.rehearsal.passedAt, backups[0]?.drill.passedAt], [(await judge()).provenAt, null]);
+      assert.deepEqual([standings.length, due], [1, []]);
     });
 
     it('proves nothing unless it has brought back the whole newest state', async () => {
@@ -95,8 +128,7 @@ describe('restore drills in the history of a repository', () => {
 
   it('gives the facts of the report back', async () => {
     const attempt = await begin();
-    const given = recordOf(attempt);
-    await attempt.end(given, 'passed');
+    const given = reportAttempt(await attempt.end(), { source: 'there', repository: null, command: '' });
     const kept = drillRecordSchema.parse((await read()).records[0]);
     const facts = ({ drillId, scenario, verdict, rtoMs, rpoMs, objectives, nodes, restore, backup }: DrillRecord) => {
       const { snapshot, reached, keys, place, cut, cleanUp } = restore!;
@@ -105,38 +137,23 @@ describe('restore drills in the history of a repository', () => {
     };
     assert.deepEqual(facts(kept), facts(given));
     assert.equal(kept.checks.at(-1)?.name, 'own check 1: application-works.sh');
-    assert.deepEqual(attempt.findings, []);
+    assert.deepEqual(attempt.history.findings, []);
+    assert.equal(given.checks.at(-1)?.detail, 'exit 0');
   });
 
   it('keeps the reason of a failure, and nothing that was typed or printed', async () => {
     const attempt = await begin();
-    const base = recordOf(attempt);
+    const { recorder, restore, hosts, notTested, request } = attempt;
     const name = `own check: KEY=${SECRET} /usr/bin/curl -d ${SECRET}`;
-    await attempt.end(
-      {
-        ...base,
-        verdict: 'fail',
-        problem: SECRET,
-        statement: [SECRET],
-        decision: [SECRET],
-        drillFile: SECRET,
-        provenance: [{ name: 'command', value: SECRET }],
-        cluster: { id: 'backup', command: SECRET },
-        checks: [...base.checks, { name, ok: false, detail: SECRET }],
-        steps: [{ n: 1, command: SECRET, atMs: 0, durationMs: 1, exit: 1, by: 'automatic', ok: false }],
-        hosts: base.hosts!.map((host) => ({ ...host, found: SECRET })),
-        events: base.events!.map((event) => ({ ...event, what: name, detail: SECRET })),
-        restore: {
-          ...base.restore!,
-          source: SECRET,
-          cut: { isProven: true, detail: SECRET, allowed: [] },
-          cleanUp: { isDone: true, detail: SECRET },
-        },
-      },
-      'check-failed',
-      [],
-      new RefusedError('log-gap', SECRET, SECRET),
-    );
+    recorder.check(name, false, SECRET);
+    for (const event of recorder.events) Object.assign(event, { what: name, detail: SECRET });
+    for (const host of hosts) host.found = SECRET;
+    Object.assign(restore, { source: SECRET, cleanUp: { isDone: true, detail: SECRET } });
+    Object.assign(restore.cut!, { detail: SECRET, addedLater: SECRET });
+    Object.assign(notTested, [SECRET]);
+    request.source = { ...request.source, text: SECRET };
+    const lastFollowUps = [{ id: 'a', text: SECRET, state: 'open' }];
+    await attempt.end({ ...failure(new RefusedError('log-gap', SECRET, SECRET), SECRET), lastFollowUps });
     assert.doesNotMatch(Buffer.concat([...store.objects.values()]).toString(), new RegExp(SECRET));
     assert.match((await read()).records[0]!.problem!, /log-gap; these checks did not pass: own check 2: curl$/);
   });
@@ -146,14 +163,12 @@ describe('restore drills in the history of a repository', () => {
       assert.deepEqual(hideCommands([{ name: `own check: ${command}` }], 'name'), [{ name: 'own check 1' }]);
     });
 
-  it('names a wrong key, and damage, which it records for everybody', async () => {
-    const failed = { verdict: 'fail' as const, checks: [], objectives: [] };
-    const [first, second] = [await begin(), await begin()];
-    await first.end(recordOf(first, failed), 'failed', [], new RefusedError('wrong-key', '', ''));
-    await second.end(recordOf(second, failed), 'damaged', [{ object: 'log/a/1', problem: 'has a wrong checksum' }]);
+  it('names a wrong key, and damage', async () => {
+    await (await begin()).end(failure(new RefusedError('wrong-key', '', '')));
+    const damage = [{ object: 'log/a/1', problem: 'has a wrong checksum' }];
+    await (await begin()).end({ ...failure(null), backup: { flaw: 'damage', fetched: { damage } } });
     const problems = (await read()).records.map(({ problem }) => problem).sort();
     assert.match(problems.join('\n'), /no private key that opens.*\n.*log\/a\/1 has a wrong checksum/);
-    assert.deepEqual([...(await readDamage(store)).keys()], ['log/a/1']);
   });
 
   it('shows a killed drill, with the others of its backup', async () => {
@@ -161,13 +176,13 @@ describe('restore drills in the history of a repository', () => {
     await writeAttempt(store, killed);
     assert.match((await read()).findings[0]!.message, /the drill that began at .* was killed/);
     const attempt = await begin();
-    await attempt.end(recordOf(attempt), 'passed');
+    await attempt.end();
     const { records, findings } = await read();
     assert.deepEqual(
       records.map((record) => drillRecordSchema.parse(record).verdict),
       ['could-not-run', 'pass'],
     );
-    assert.deepEqual([findings, summarizeHistory(records, new Date()).map(({ isDue }) => isDue)], [[], [false]]);
+    assert.deepEqual([findings, (await judgeRuns()).standings.map(({ isDue }) => isDue)], [[], [false]]);
   });
 
   for (const [isChosenPoint, ok] of [
@@ -177,16 +192,16 @@ describe('restore drills in the history of a repository', () => {
     it(`ends the failure of a rehearsal only with the latest point: ${ok}`, async () => {
       await rehearse(DAY_MS, 'failed');
       const attempt = await begin(isChosenPoint);
-      await attempt.end(recordOf(attempt), 'passed');
+      await attempt.end();
       assert.equal((await verdict()).ok, ok);
-      const drill = summarizeHistory((await read()).records, new Date()).find(({ scenario }) => scenario === 'restore');
-      assert.equal(drill?.isDue, false);
+      const { rehearsal, drill } = (await judgeRuns()).backups[0]!;
+      assert.deepEqual([rehearsal.isDue, drill.isDue], [!ok, false]);
     });
 
   it('is no proof for a timeline that began while it ran', async () => {
     const attempt = await begin();
     await storeSnapshot(0, { timeline: 2 });
-    await attempt.end(recordOf(attempt), 'passed');
+    await attempt.end();
     assert.equal((await judge()).provenAt, null);
   });
 
@@ -200,18 +215,60 @@ describe('restore drills in the history of a repository', () => {
     it(`judges a rehearsal that ${before} and a drill that is ${outcome}`, async () => {
       await rehearse(DAY_MS, before);
       const attempt = await begin();
-      await attempt.end(recordOf(attempt, { verdict: 'fail' }), outcome);
+      await attempt.end({}, { outcome });
       assert.equal((await verdict()).ok, ok);
+      assert.equal((await judgeRuns()).backups[0]?.rehearsal.passedAt, (await judge()).provenAt);
       await rehearse(-1000, 'passed');
       assert.equal((await verdict()).ok, true);
     });
 
+  it('counts for no other cluster that has taken the place of its own', async () => {
+    store.objects.clear();
+    await storeSnapshot(DAY_MS, { clusterId: 'staging' });
+    await (await begin()).end();
+    assert.equal((await judgeRuns()).stamp, 'ON TRACK');
+    for (const name of store.objects.keys()) if (name.startsWith('snapshots/')) store.objects.delete(name);
+    await storeSnapshot(DAY_MS, { clusterId: 'production' });
+    const { stamp, backups } = await judgeRuns();
+    assert.deepEqual([stamp, backups[0]?.drill.passedAt, (await judge()).provenAt], ['INCOMPLETE', null, null]);
+  });
+
+  describe('a result that only a directory has', () => {
+    const here = { location: path.resolve(new MemoryStore().location), endpoint: null };
+    const basis = { clusterId: 'a', timeline: 1, recipients: [], seal: null };
+    const made = (proof: object): DrillRecord => ({
+      ...restoreRecord({ startedAt: new Date().toISOString() }),
+      proof: { kind: 'drill', mode: 'manual', outcome: 'passed', repository: here, basis, ...proof },
+    });
+    const old = (file: string): DrillRecord => {
+      const run = { startedAt: new Date().toISOString(), cluster: { id: here.location, command: '' } };
+      const snapshot = { path: `${here.location}/${file}`, bytes: 0, sha256: '', takenAt: null };
+      return withProof(restoreRecord(run, { source: here.location, snapshot }));
+    };
+    const CASES: [string, (object: string) => DrillRecord, boolean][] = [
+      ['the same place and cluster', () => made({}), true],
+      ['another place', () => made({ repository: { ...here, location: '/staging' } }), false],
+      ['another server', () => made({ repository: { ...here, endpoint: 'https://staging' } }), false],
+      ['another cluster', () => made({ basis: { ...basis, clusterId: 'b' } }), false],
+      ['a file', () => made({ repository: null }), false],
+      ['0.5.0, and a snapshot that is there', old, true],
+      ['0.5.0, and only the same name', () => old('snapshots/another.snap'), false],
+    ];
+    for (const [name, make, counts] of CASES)
+      it(`counts with ${name}: ${counts}`, async () => {
+        store.objects.clear();
+        await storeSnapshot(DAY_MS, { clusterId: 'a' });
+        const { stamp } = await judgeRuns([make((await readCatalog(store)).backups[0]!.record.object)]);
+        assert.equal(stamp, counts ? 'ON TRACK' : 'INCOMPLETE');
+      });
+  });
+
   it('warns without the right to write', async () => {
     store.changesLeft = 0;
     const attempt = await begin();
-    await attempt.end(recordOf(attempt), 'passed');
+    await attempt.end();
     assert.deepEqual(
-      attempt.findings.map(({ rule }) => rule),
+      attempt.history.findings.map(({ rule }) => rule),
       ['not-recorded'],
     );
   });

@@ -11,6 +11,7 @@ const repository = flagsIn('REPOSITORY');
 const replay = flagsIn('REPLAY');
 
 export const repoFlag = repository.text('<repository>', 'Backup repository: a directory, or s3://bucket/prefix');
+export const reposFlag = repository.texts('<repository>', 'Backup repository: a directory, or s3://bucket/prefix');
 
 export const repoReadFlags = {
   repo: repoFlag,

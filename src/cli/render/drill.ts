@@ -2,7 +2,10 @@ import * as history from '../../engine/workflows/drill/history.ts';
 import type { DrillComparison } from '../../engine/workflows/drill/history.ts';
 import { type DrillRecord, STARTED_AGAIN } from '../../engine/model/drill-record.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import { drillName, findOperator, isSameDrill } from '../../engine/workflows/drill/page.ts';
+import type { HistoryDuty, Period } from '../../engine/model/history-page.ts';
+import { listShortfalls, TONES } from '../../engine/report/history-words.ts';
+import { type JudgedHistory, nameStanding } from '../../engine/workflows/drill/judge-history.ts';
+import { findOperator, isSameDrill } from '../../engine/workflows/drill/page.ts';
 import { keyFactWords, objectiveTitle, objectiveValue } from '../../engine/report/words.ts';
 import { listRealChecks, listRestoreFacts } from '../../engine/workflows/drill/restore-facts.ts';
 import { obstacleLines } from './obstacles.ts';
@@ -165,30 +168,33 @@ function summaryCells(record: DrillRecord): string[] {
 }
 
 export interface ShownHistory {
-  readonly standings: readonly history.DrillSummary[];
   readonly runs: readonly DrillRecord[];
-  readonly due: readonly string[];
   readonly directory: string;
+  readonly period: Period;
+  readonly isStamped: boolean;
 }
 
-/** One line per drill, with its last result, its due date, and the trend of its RTO. */
-export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHistory, style: Style): Lines {
+/** One line per backup, and one per drill, with its last result, its due date, and the trend of its RTO. */
+export function* drillHistoryScreen(judged: JudgedHistory, shown: ShownHistory, style: Style): Lines {
+  const { standings, due, stamp } = judged;
+  const { runs, directory, period, isStamped } = shown;
   const context = `${counted(runs.length, 'run')} in ${directory}`;
-  const count = `${due.length} of ${Math.max(standings.length, due.length)} drills due: ${due.join(', ')}`;
-  yield* head(style, due.length > 0 ? 'DUE' : 'OK', due.length > 0 ? count : 'no drill is due', context);
+  const all = standings.length + due.filter(({ standing }) => standing === null).length;
+  const count = `${due.length} of ${all} drills due: ${due.map(({ name }) => name).join(', ')}`;
+  const calm = isStamped && TONES[stamp] !== 'good' ? stamp : 'OK';
+  yield* head(style, due.length > 0 ? 'DUE' : calm, due.length > 0 ? count : 'no drill is due', context);
+  if (isStamped) yield* backupLines(judged, period, style);
   if (standings.length === 0) return;
   const rto = (value: number | null): string | null => (value === null ? null : showDuration(value));
   const name = (drill: history.DrillSummary): string =>
-    `${style.strong(drill.scenario)}${drillName(drill).slice(drill.scenario.length)}`;
+    `${style.strong(drill.scenario)}${nameStanding(drill).slice(drill.scenario.length)}`;
   const last = (verdict: DrillRecord['verdict']): string => style.state(verdict.replaceAll('-', ' '));
-  const next = ({ isDue, dueOn }: history.DrillSummary): string | null =>
-    isDue ? style.caution(`${dueOn ?? 'now'}, due`) : dueOn;
   yield* table(style, standings, [
     { header: 'DRILL', cell: name },
     { header: 'RUNS', cell: (row) => row.runs },
     { header: 'LAST', cell: (row) => last(row.lastVerdict) },
     { header: 'LAST GOOD', cell: (row) => row.lastGoodAt?.slice(0, 10) ?? 'never' },
-    { header: 'DUE', cell: next },
+    { header: 'DUE', cell: (row) => showDue(row, style) },
     { header: 'RTO', cell: (row) => rto(row.lastRtoMs), align: 'right' },
     { header: 'MEDIAN', cell: (row) => rto(row.medianRtoMs), align: 'right', drop: 2 },
     { header: 'TREND', cell: (row) => formatTrend(row, runs), drop: 1 },
@@ -207,9 +213,35 @@ export function* drillHistoryScreen({ standings, runs, due, directory }: ShownHi
     ]);
 }
 
+function showDue({ isDue, dueOn }: Pick<HistoryDuty, 'isDue' | 'dueOn'>, style: Style): string | null {
+  return isDue ? style.caution(`${dueOn ?? 'now'}, due`) : dueOn;
+}
+
+function* backupLines({ backups, failures }: JudgedHistory, period: Period, style: Style): Lines {
+  const day = ({ passedAt }: HistoryDuty): string => passedAt?.slice(0, 10) ?? 'none';
+  if (backups.length === 0) yield '  No restore of a backup is on record.';
+  else
+    yield* table(style, backups, [
+      { header: 'BACKUP', cell: (row) => style.strong(row.name) },
+      { header: 'PROVEN', cell: (row) => day(row.rehearsal) },
+      { header: 'DRILLED', cell: (row) => day(row.drill), drop: 1 },
+      { header: 'NEXT DRILL', cell: (row) => showDue(row.drill, style) },
+      { header: period.name, cell: (row) => style.state(row.stamp) },
+    ]);
+  const open = failures.filter(({ passedAt, weight }) => passedAt === null && weight !== 'none');
+  const lacks = backups.flatMap((backup) => {
+    const sentences = listShortfalls(backup);
+    return sentences.length === 0 ? [] : `${backup.name}: ${sentences.join(' ')}`;
+  });
+  yield* paragraphs(style, [
+    ['lacks', lacks],
+    ['open', [...new Set(open.map(({ name }) => `${name} has a run that did not pass, and no later one that did`))]],
+  ]);
+}
+
 /** Draws the last runs as a row of levels. `x` is a failed run, and `?` one that could not run or measured nothing. */
 function formatTrend(drill: history.DrillSummary, runs: readonly DrillRecord[]): string {
-  const last = runs.filter((run) => isSameDrill(run, drill));
+  const last = runs.filter((run) => isSameDrill(run, { ...drill, proof: drill }));
   const recentRuns = last.slice(-SHOWN_RUNS).map((run) => ({ ...run, measured: run.rtoMs ?? run.electionMs }));
   const highest = Math.max(1, ...recentRuns.map((run) => run.measured ?? 0));
   const mark = ({ verdict, measured }: (typeof recentRuns)[number]): string | undefined => {

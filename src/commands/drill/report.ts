@@ -42,7 +42,7 @@ lines and no output of checks, so the report is shorter unless the directory of 
     const { renderHtml } = await import('../../engine/report/html.ts');
     const { renderJunit } = await import('../../engine/report/junit.ts');
     const { renderMarkdown } = await import('../../engine/report/markdown.ts');
-    const { records, findings } = await readPastRuns(flags.history, flags.repo);
+    const { records, findings } = await readPastRuns(flags.history, [flags.repo ?? []].flat());
     const record =
       flags.repo === undefined
         ? readRecord(locateRecord(args.record))

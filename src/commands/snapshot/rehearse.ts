@@ -18,7 +18,7 @@ import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { withLocalCopies } from '../../engine/sites/paths/remote-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { keepRecord, makeDirectory, readHistory } from '../../engine/workflows/drill/history.ts';
-import { DEFAULT_LABEL, recordOfFailure, recordOfRehearsal } from '../../engine/workflows/drill/rehearsal-record.ts';
+import { DEFAULT_LABEL, reportRehearsal } from '../../engine/workflows/drill/attempt-report.ts';
 import type { Attempt } from '../../engine/workflows/repository/attempts/attempt.ts';
 import { rehearseSnapshot, type SnapshotRehearsalOptions } from '../../engine/operations/rehearse/rehearse-snapshot.ts';
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
@@ -32,8 +32,7 @@ type FlagValues = Values<typeof SnapshotRehearse.flags>;
 interface Rehearsed {
   readonly report: SnapshotRehearsal;
   readonly findings: readonly Finding[];
-  /** As the history of the repository has it. */
-  readonly attempt?: Attempt;
+  readonly attempt: Attempt;
 }
 
 /** After Ctrl-C or the time limit, the repository gets this long to take the record of that. */
@@ -108,10 +107,12 @@ because the server program is not installed or Vault stayed sealed.`;
       override: overrides,
     };
     const again = command('snapshot rehearse', [isLocal ? path.resolve(given) : given], repeated);
-    const run = { label, command: formatCommand(again), tool: this.config.version };
+    const { locateRepository } = await import('../../engine/workflows/repository/destination.ts');
+    const repository = repo === undefined ? null : await locateRepository(repo);
+    const subject = { source: repo ?? given ?? '', repository, label, command: formatCommand(again) };
 
     const keepFailure = (attempt: Attempt): void => {
-      const record = recordOfFailure(attempt, { ...run, repository: repo ?? '' }, past.records);
+      const record = reportRehearsal(attempt, subject, past.records);
       if (record !== null) keepRecord(flags.history, record);
     };
     const { report, findings, attempt } =
@@ -119,7 +120,7 @@ because the server program is not installed or Vault stayed sealed.`;
         ? await this.rehearseFile(given ?? '', prepared.options)
         : await this.rehearseRepository(repo, prepared, keepFailure);
 
-    const record = recordOfRehearsal(report, { ...run, attempt }, past.records);
+    const record = reportRehearsal(attempt, subject, past.records);
     const recordFile = record === null ? null : keepRecord(flags.history, record);
     const kept = givenFlags({ history: SnapshotRehearse.flags.history }, flags);
     const warnings = [
@@ -160,7 +161,9 @@ because the server program is not installed or Vault stayed sealed.`;
     // Ctrl-C also reaches the server, and its end must not be recorded as a failure of the backup.
     if (this.endedBy !== null) throw this.endedBy;
     const snapshot = parseHostPath(given) === null ? found.snapshot : { ...found.snapshot, path: given };
-    return { report: { ...found, snapshot }, findings: [] };
+    const { recordFileRehearsal } = await import('../../cli/data/rehearsal.ts');
+    const report = { ...found, snapshot };
+    return { report, findings: [], attempt: recordFileRehearsal(report, options.checks, this.config.version) };
   }
 
   private async rehearseRepository(

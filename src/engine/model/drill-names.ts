@@ -31,3 +31,5 @@ export const RESTORE_DRILL = 'restore';
 export const SNAPSHOT_REHEARSAL = 'snapshot-rehearsal';
 /** The same for `snapshot verify`, which only the history of a repository has. */
 export const SNAPSHOT_VERIFICATION = 'snapshot-verification';
+/** The same for `recover run --repo`, which proves a backup and is not listed as a drill. */
+export const REAL_RESTORE = 'real-restore';

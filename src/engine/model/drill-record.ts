@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { proofSchema } from './proof.ts';
 
 const time = z.number();
 const count = z.int().min(0);
@@ -177,6 +178,8 @@ export const drillRecordSchema = z.object({
     .optional(),
   /** Set for a restore drill. `cluster` then holds a label for the source, and the command. */
   restore: restoreSchema.optional(),
+  /** Set for the report of an attempt to restore or read a backup. */
+  proof: proofSchema.optional(),
   /** Set for the rehearsal of a point or a timeline that the operator chose. It says nothing about the newest state. */
   isChosenPoint: z.boolean().optional(),
   /** Set if a shipper has started the rehearsal. Only the history of a repository knows that. */

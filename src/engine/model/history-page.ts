@@ -1,5 +1,6 @@
 import type { DrillRecord } from './drill-record.ts';
-import type { KeyFact, ReportTile, Tone, TrendPoint } from './report-page.ts';
+import type { RepositoryPlace } from './proof.ts';
+import type { KeyFact, ReportTile, TrendPoint } from './report-page.ts';
 
 /** The times from `fromMs` up to, and not including, `toMs`. Both begin a day in UTC. */
 export interface Period {
@@ -18,11 +19,37 @@ export type Tally = Readonly<Record<Verdict, number>>;
 export interface HistoryQuarter {
   readonly name: string;
   readonly hasEnded: boolean;
-  readonly restoreDrills: Tally;
-  /** The other drills, on the operator's own cluster and on clusters that were made for them. */
-  readonly ownDrills: Tally;
-  readonly practiceDrills: Tally;
+  /** False if it ends before the first drill is due. */
+  readonly isOwed: boolean;
+  readonly isGap: boolean;
+  readonly drills: Tally;
   readonly rehearsals: Tally;
+}
+
+export type Stamp = 'COMPLETE' | 'ON TRACK' | 'INCOMPLETE' | 'FAILING' | 'GAPS';
+
+export interface HistoryDuty {
+  /** When the last pass that still counts began. */
+  readonly passedAt: string | null;
+  /** An RFC 3339 date, or null if it is due at once. */
+  readonly dueOn: string | null;
+  readonly isDue: boolean;
+}
+
+/** A repository, or the files of one cluster, as its own evidence shows it. */
+export interface HistoryBackup {
+  readonly name: string;
+  readonly repository: RepositoryPlace | null;
+  readonly product: string;
+  readonly clusterId: string | null;
+  readonly firstBackupAt: string;
+  /** Any restore of the newest state meets it. */
+  readonly rehearsal: HistoryDuty;
+  readonly drill: HistoryDuty;
+  /** These three are of the period. */
+  readonly stamp: Stamp;
+  readonly quarters: readonly HistoryQuarter[];
+  readonly longestGapMs: number | null;
 }
 
 export interface HistoryDrill {
@@ -30,7 +57,8 @@ export interface HistoryDrill {
   readonly startedAt: string;
   readonly scenario: string;
   readonly where: string;
-  /** The digest of the backup that a restore drill has restored. */
+  /** The repository or file that a restore drill has restored, and the digest of its snapshot. */
+  readonly source: string | null;
   readonly sha256: string | null;
   readonly operator: string | null;
   readonly rto: HistoryMeasure;
@@ -52,6 +80,8 @@ export interface HistoryFailure {
   readonly lastAt: string;
   readonly count: number;
   readonly verdict: Verdict;
+  /** What it says about the backup or the cluster until a later run passes. */
+  readonly weight: 'failure' | 'doubt' | 'none';
   readonly reason: string;
   /** When the same kind of run next passed, also after the period. Null if it has not. */
   readonly passedAt: string | null;
@@ -75,12 +105,14 @@ export interface HistoryTrend {
 
 /** The content of the page that `drill history` writes. */
 export interface HistoryPage {
-  readonly verdict: { readonly text: 'COMPLETE' | 'ON TRACK' | 'INCOMPLETE' | 'FAILING' | 'GAPS'; readonly tone: Tone };
+  readonly stamp: Stamp;
   readonly period: Period;
   readonly facts: { name: string; value: string }[];
   readonly tiles: ReportTile[];
   readonly keyFacts: KeyFact[];
-  readonly quarters: readonly HistoryQuarter[];
+  readonly backups: readonly HistoryBackup[];
+  /** Those of the drills that restore no backup. */
+  readonly otherQuarters: readonly HistoryQuarter[];
   readonly drills: readonly HistoryDrill[];
   readonly failures: readonly HistoryFailure[];
   /** Empty if the period has no rehearsal and no verification. */

@@ -1,7 +1,7 @@
-import type { HistoryMeasure, HistoryPage, HistoryQuarter, Tally } from '../model/history-page.ts';
+import type { HistoryDuty, HistoryMeasure, HistoryPage, HistoryQuarter, Tally } from '../model/history-page.ts';
 import { showTime } from '../model/measure-words.ts';
 import { calendarChart, trendChart } from './history-charts.ts';
-import { hasDrill, hasRestoreDrill, total } from './history-words.ts';
+import { TONES, total } from './history-words.ts';
 import { keyFact, MAX_CHARACTERS, pair, renderDocument, section, tile, truncateStrings } from './html.ts';
 import { type Markup, markup, NOTHING, when } from './markup.ts';
 import { bad, type Block, caution, type Cell, good, type Section, signOff, table, withoutEmpty } from './sections.ts';
@@ -14,21 +14,21 @@ const VERDICTS = { pass: good('pass'), fail: bad('FAIL'), 'could-not-run': cauti
 /** Renders the history of a period as one self-contained file without scripts, like the report of a drill. */
 export function renderHistoryHtml(given: HistoryPage): string {
   const page = truncateStrings(given, MAX_CHARACTERS);
-  const { verdict, period, months, trends } = page;
+  const { stamp, period, months, trends } = page;
   const title = `Drills and proven restores, ${period.name}`;
   const sections = buildSections(page);
   const figures: Record<string, Markup> = {
     rehearsals: when(months.length > 0, () => calendarChart(months)),
     trends: markup`<div class="figures">${trends.map((trend) => trendChart(trend, period))}</div>`,
   };
-  const body = markup`<header class="band dense v-${verdict.tone}">
-<div class="head"><p class="stamp medium">${verdict.text}</p>
+  const body = markup`<header class="band dense v-${TONES[stamp]}">
+<div class="head"><p class="stamp medium">${stamp}</p>
 <div><p class="kind">History of recovery tests</p><h1>${title}</h1></div></div>
 <dl class="facts">${page.facts.map(pair)}</dl>
 <div class="tiles">${page.tiles.map((figure) => tile(figure, 'recovery'))}</div>
 <dl class="key-facts">${page.keyFacts.map(keyFact)}</dl>
 </header>
-<nav class="sticky v-${verdict.tone}" aria-label="Sections"><b>${verdict.text}</b><span class="of">${period.name}</span>
+<nav class="sticky v-${TONES[stamp]}" aria-label="Sections"><b>${stamp}</b><span class="of">${period.name}</span>
 <span class="links">${sections.map((part) => markup`<a href="#${part.id}">${part.title}</a> `)}</span></nav>
 <main class="history">
 ${sections.map((part) => section(part, figures[part.id] ?? NOTHING))}</main>`;
@@ -38,14 +38,17 @@ ${sections.map((part) => section(part, figures[part.id] ?? NOTHING))}</main>`;
 function buildSections(page: HistoryPage): Section[] {
   const note = (isShown: boolean, text: string): Block => ({ kind: 'text', text: isShown ? text : '' });
   const whole =
-    'The runs of all clusters count together, and a quarter counts whole even if the period does not. Times are in UTC.';
+    'The quarters of a backup begin with its first snapshot, and its first restore drill is due 90 days later. A quarter ' +
+    'counts whole even if the period does not. Times are in UTC.';
+  const own = 'Each backup is judged by its own evidence. The dates are those of the day on which this page was made.';
   const rehearsal = 'A rehearsal restores the backup onto one isolated server. A verification only reads it.';
   const trend = 'Each chart shows the time until the service was back. A limit that is near is drawn as a dashed line.';
   const digest = 'A backup is named by the beginning of its SHA-256. The report of each drill has the whole digest.';
   const warnings = page.warnings.map((warning) => [warning]);
   return withoutEmpty([
     { id: 'warnings', title: 'Warnings', blocks: [table('warnings', 'warnings', ['about the records'], [], warnings)] },
-    { id: 'quarters', title: 'Quarters', blocks: [quarters(page), note(true, whole)] },
+    { id: 'backups', title: 'Backups', blocks: [backups(page), note(page.backups.length > 0, own)] },
+    { id: 'quarters', title: 'Quarters', blocks: [quarters(page), note(page.backups.length > 0, whole)] },
     {
       id: 'drills',
       title: 'Drills',
@@ -69,21 +72,43 @@ function showTally(tally: Tally): string {
   return total(tally) === 0 ? NOT_MEASURED : `${tally.pass} of ${total(tally)} passed`;
 }
 
-function judgeQuarter(quarter: HistoryQuarter): Cell {
-  const yet = quarter.hasEnded ? '' : ' yet';
-  if (hasRestoreDrill(quarter)) return good('drilled');
-  if (hasDrill(quarter)) return caution(`no restore drill passed${yet}`);
-  return quarter.hasEnded ? bad('NO DRILL PASSED') : caution('no drill passed yet');
+function backups(page: HistoryPage): Block {
+  const duty = ({ passedAt, dueOn, isDue }: HistoryDuty): (string | Cell)[] => [
+    passedAt === null ? 'none' : showMinute(passedAt),
+    isDue ? caution(dueOn ?? 'now') : (dueOn ?? ''),
+  ];
+  const rows = page.backups.map(({ name, repository, product, clusterId, firstBackupAt, stamp, rehearsal, drill }) => {
+    const facts = [
+      product,
+      clusterId && `cluster ${clusterId}`,
+      `since ${firstBackupAt.slice(0, 10)}`,
+      repository?.endpoint,
+    ];
+    const note = facts.filter(Boolean).join(', ');
+    return [{ text: name, note }, { text: stamp, tone: TONES[stamp] }, ...duty(rehearsal), ...duty(drill)];
+  });
+  const head = ['backup', '', 'last proven restore', 'next due', 'last restore drill', 'next due'];
+  return table('backups', 'backups', head, [], rows, MOST_ROWS);
+}
+
+function judgeQuarter({ drills, isGap, isOwed }: HistoryQuarter): string | Cell {
+  if (drills.pass > 0) return good('drilled');
+  if (isGap) return bad('NO DRILL PASSED');
+  return isOwed ? caution('no drill passed yet') : 'none due yet';
 }
 
 function quarters(page: HistoryPage): Block {
-  const rows = page.quarters.map((quarter) => [
-    quarter.name,
-    judgeQuarter(quarter),
-    ...[quarter.restoreDrills, quarter.ownDrills, quarter.practiceDrills, quarter.rehearsals].map(showTally),
-  ]);
-  const head = ['quarter', '', 'restore drills', 'on your cluster', 'practice drills', 'rehearsals'];
-  return table('coverage', 'quarters', head, [2, 3, 4, 5], rows, MOST_ROWS);
+  const subjects = [...page.backups, { name: 'other drills', quarters: page.otherQuarters }];
+  const rows = subjects.flatMap(({ name, quarters }, at) =>
+    quarters.map((quarter) => [
+      name,
+      quarter.name,
+      // Only a backup owes a drill to each quarter.
+      at < page.backups.length ? judgeQuarter(quarter) : '',
+      ...[quarter.drills, quarter.rehearsals].map(showTally),
+    ]),
+  );
+  return table('coverage', 'quarters', ['of', 'quarter', '', 'drills', 'rehearsals'], [3, 4], rows, MOST_ROWS);
 }
 
 function showMinute(time: string): string {
@@ -96,10 +121,13 @@ function drills(page: HistoryPage): Block {
     ...(isMissed && { tone: 'bad' }),
     ...(limit !== null && { note: `limit ${limit}` }),
   });
-  const rows = page.drills.map(({ id, startedAt, scenario, where, sha256, operator, rto, rpo, verdict }) => [
+  const rows = page.drills.map(({ id, startedAt, scenario, where, source, sha256, operator, rto, rpo, verdict }) => [
     { text: showMinute(startedAt), note: id },
     VERDICTS[verdict],
-    { text: sha256 === null ? scenario : `${scenario} of ${sha256.slice(0, 12)}`, note: where },
+    {
+      text: sha256 === null ? scenario : `${scenario} of ${sha256.slice(0, 12)}`,
+      note: source === null ? where : `from ${source}; ${where}`,
+    },
     operator ?? NOT_MEASURED,
     measure(rto),
     measure(rpo),
@@ -108,11 +136,11 @@ function drills(page: HistoryPage): Block {
 }
 
 function failures(page: HistoryPage): Block {
-  const rows = page.failures.map(({ id, name, firstAt, lastAt, count, verdict, reason, passedAt }) => [
+  const rows = page.failures.map(({ id, name, firstAt, lastAt, count, verdict, weight, reason, passedAt }) => [
     { text: showMinute(firstAt), note: count === 1 ? id : `${count} runs, to ${lastAt.slice(0, 10)}` },
     VERDICTS[verdict],
     { text: name, note: reason },
-    passedAt === null ? bad('not yet') : showMinute(passedAt),
+    passedAt !== null ? showMinute(passedAt) : weight === 'none' ? 'not needed: a chosen point' : bad('not yet'),
   ]);
   return table('failures', 'failures', ['began', '', 'run and reason', 'passed again'], [], rows, MOST_ROWS);
 }

@@ -1,44 +1,36 @@
 // The first screen of the history of a period: its verdict, its figures and its sentences.
-import type { HistoryFailure, HistoryPage, HistoryQuarter, Tally } from '../model/history-page.ts';
+import type { HistoryBackup, HistoryFailure, HistoryPage, Stamp, Tally } from '../model/history-page.ts';
 import { counted, showList } from '../model/measure-words.ts';
-import type { KeyFact, ReportTile } from '../model/report-page.ts';
+import type { KeyFact, ReportTile, Tone } from '../model/report-page.ts';
 import { plainTile } from './parts.ts';
 import { objectiveValue } from './words.ts';
 
-type Content = Pick<HistoryPage, 'period' | 'quarters' | 'failures' | 'warnings'>;
+export const TONES: Readonly<Record<Stamp, Tone>> = {
+  COMPLETE: 'good',
+  'ON TRACK': 'good',
+  INCOMPLETE: 'caution',
+  GAPS: 'bad',
+  FAILING: 'bad',
+};
 
-export interface ProofFigures {
-  readonly tally: Tally;
+interface Figures extends Record<'restoreDrills' | 'rehearsals' | 'otherDrills', Tally> {
   readonly scheduled: number;
-  readonly longestGapMs: number;
+  /** The names of the other drills that are due. */
+  readonly otherDue: readonly string[];
 }
 
 export function total(tally: Tally): number {
   return tally.pass + tally.fail + tally['could-not-run'];
 }
 
-/** Only a drill that has passed counts for its quarter. */
-export function hasDrill({ restoreDrills, ownDrills, practiceDrills }: HistoryQuarter): boolean {
-  return restoreDrills.pass + ownDrills.pass + practiceDrills.pass > 0;
-}
-
-export function hasRestoreDrill({ restoreDrills }: HistoryQuarter): boolean {
-  return restoreDrills.pass > 0;
-}
-
 export function summarizePeriod(
-  content: Content,
-  restoreDrills: Tally,
-  proofs: ProofFigures,
-  now: Date,
-): Pick<HistoryPage, 'verdict' | 'tiles' | 'keyFacts'> {
-  const { quarters, failures, warnings, period } = content;
-  const open = failures.filter(({ passedAt }) => passedAt === null);
-  const drilled = quarters.filter(hasDrill).length;
-  const hasGap = quarters.some(isGap);
-  const isFailing = open.some(({ verdict }) => verdict === 'fail');
-  const restored = `${quarters.filter(hasRestoreDrill).length} with a restore drill`;
-  const unrepaired = open.length === 0 ? 'each followed by a pass' : `${countRuns(open)} without a later pass`;
+  { backups, failures, warnings }: Pick<HistoryPage, 'backups' | 'failures' | 'warnings'>,
+  figures: Figures,
+): Pick<HistoryPage, 'tiles' | 'keyFacts'> {
+  const open = failures.filter(({ passedAt, weight }) => passedAt === null && weight !== 'none');
+  const quarters = backups.flatMap((backup) => backup.quarters);
+  const drilled = quarters.filter(({ drills }) => drills.pass > 0).length;
+  const gaps = quarters.filter(({ isGap }) => isGap).length;
   const passed = (name: string, tally: Tally, note: string): ReportTile =>
     plainTile(
       name,
@@ -46,87 +38,71 @@ export function summarizePeriod(
       null,
       total(tally) === 0 ? '' : note,
     );
+  const records: KeyFact = {
+    name: 'Records',
+    verdict: { text: counted(warnings.length, 'warning'), tone: 'caution' },
+    value: 'See below.',
+  };
   return {
-    verdict: judge(content, period.toMs > now.getTime()),
     tiles: [
-      plainTile('Quarters with a drill', `${drilled} of ${quarters.length}`, hasGap ? false : null, restored),
-      passed('Restore drills passed', restoreDrills, 'of your own backup'),
-      passed('Rehearsals passed', proofs.tally, `${proofs.scheduled} ran on a schedule`),
+      plainTile(
+        'Quarters with a restore drill',
+        drilled + gaps === 0 ? 'none' : `${drilled} of ${drilled + gaps}`,
+        gaps > 0 ? false : null,
+        backups.length > 1 ? `over ${backups.length} backups` : '',
+      ),
+      passed('Restore drills passed', figures.restoreDrills, 'of your own backup'),
+      passed('Rehearsals passed', figures.rehearsals, `${figures.scheduled} ran on a schedule`),
       plainTile(
         'Runs not passed',
         String(countRuns(failures)),
-        isFailing ? false : null,
-        failures.length === 0 ? '' : unrepaired,
+        open.some(({ weight }) => weight === 'failure') ? false : null,
+        failures.length === 0 ? '' : `${countRuns(open) || 'none'} still open`,
       ),
     ],
     keyFacts: [
-      describeQuarters('Drills', 'a drill', quarters, hasDrill, 'bad'),
-      describeQuarters('Restore drills', 'a restore drill', quarters, hasRestoreDrill, 'caution'),
-      describeProofs(proofs, restoreDrills),
+      ...(backups.length === 0 ? [{ name: 'Backup', value: 'No restore of a backup is on record.' }] : []),
+      ...backups.map((backup) => ({
+        name: 'Backup',
+        verdict: { text: backup.stamp, tone: TONES[backup.stamp] },
+        value: [`${backup.name}.`, ...listShortfalls(backup), ...describeGap(backup)].join(' '),
+      })),
+      ...describeOthers(figures),
       describeFailures(failures, open),
-      ...(warnings.length === 0
-        ? []
-        : [
-            {
-              name: 'Records',
-              verdict: { text: counted(warnings.length, 'warning'), tone: 'caution' as const },
-              value: 'See below.',
-            },
-          ]),
+      ...(warnings.length === 0 ? [] : [records]),
     ],
   };
 }
 
-/** @param isRunning Whether the period has not ended, and so cannot be complete. */
-function judge({ quarters, failures, warnings }: Content, isRunning: boolean): HistoryPage['verdict'] {
-  const open = failures.filter(({ passedAt }) => passedAt === null);
-  if (open.some(({ verdict }) => verdict === 'fail')) return { text: 'FAILING', tone: 'bad' };
-  if (quarters.some(isGap)) return { text: 'GAPS', tone: 'bad' };
-  if (open.length + warnings.length > 0 || !quarters.every(hasRestoreDrill))
-    return { text: 'INCOMPLETE', tone: 'caution' };
-  return { text: isRunning ? 'ON TRACK' : 'COMPLETE', tone: 'good' };
+/** What the evidence of a backup lacks, as sentences. */
+export function listShortfalls({ quarters, drill, rehearsal }: HistoryBackup): string[] {
+  const gaps = quarters.filter(({ isGap }) => isGap).map(({ name }) => name);
+  const when = drill.isDue ? 'now' : `on ${drill.dueOn}`;
+  return [
+    gaps.length === 0 ? [] : `${showList(gaps)} ended without a restore drill that passed.`,
+    drill.passedAt === null ? `No restore drill counts for it yet. One is due ${when}.` : [],
+    drill.passedAt !== null && drill.isDue ? 'A restore drill is due now.' : [],
+    rehearsal.isDue ? 'A rehearsal is due now.' : [],
+  ].flat();
 }
 
-function isGap(quarter: HistoryQuarter): boolean {
-  return quarter.hasEnded && !hasDrill(quarter);
+function describeGap({ longestGapMs }: HistoryBackup): string[] {
+  if (longestGapMs === null) return ['No restore of its newest state has passed in this period.'];
+  return [
+    `The longest time without a proven restore of its newest state was ${objectiveValue('rpoMs', longestGapMs)}.`,
+  ];
+}
+
+function describeOthers({ otherDrills, otherDue }: Figures): KeyFact[] {
+  if (total(otherDrills) + otherDue.length === 0) return [];
+  const value = `${otherDrills.pass} of ${total(otherDrills)} passed. They restore no backup, and count for none.`;
+  if (otherDue.length === 0) return [{ name: 'Other drills', value }];
+  const late = `${showList(otherDue)} ${otherDue.length === 1 ? 'is' : 'are'} due now.`;
+  return [{ name: 'Other drills', verdict: { text: 'Due', tone: 'caution' }, value: `${value} ${late}` }];
 }
 
 function countRuns(failures: readonly HistoryFailure[]): number {
   return failures.reduce((sum, { count }) => sum + count, 0);
-}
-
-function describeQuarters(
-  name: string,
-  drill: string,
-  quarters: readonly HistoryQuarter[],
-  isDrilled: (quarter: HistoryQuarter) => boolean,
-  tone: 'bad' | 'caution',
-): KeyFact {
-  const without = quarters.filter((quarter) => !isDrilled(quarter));
-  if (without.length === 0)
-    return {
-      name,
-      verdict: { text: 'No gap', tone: 'good' },
-      value: `Every quarter that has begun has ${drill} that passed.`,
-    };
-  const ended = without.filter(({ hasEnded }) => hasEnded).map((quarter) => quarter.name);
-  const present = without.find(({ hasEnded }) => !hasEnded);
-  const sentences = [
-    ended.length === 0 ? [] : `${showList(ended)} ended without ${drill} that passed.`,
-    present === undefined ? [] : `${present.name} has not ended, and still needs ${drill}.`,
-  ];
-  const verdict: KeyFact['verdict'] =
-    ended.length === 0 ? { text: 'Open', tone: 'caution' } : { text: counted(ended.length, 'gap'), tone };
-  return { name, verdict, value: sentences.flat().join(' ') };
-}
-
-function describeProofs({ tally, longestGapMs }: ProofFigures, restoreDrills: Tally): KeyFact {
-  const rehearsed =
-    total(tally) === 0
-      ? 'No rehearsal is on record.'
-      : `A real server has served the backup in ${tally.pass} of ${counted(total(tally), 'rehearsal')}.`;
-  const gap = `The longest time without a proven restore of the newest state was ${objectiveValue('rpoMs', longestGapMs)}.`;
-  return { name: 'Proofs', value: tally.pass + restoreDrills.pass === 0 ? rehearsed : `${rehearsed} ${gap}` };
 }
 
 function describeFailures(failures: readonly HistoryFailure[], open: readonly HistoryFailure[]): KeyFact {
@@ -139,9 +115,9 @@ function describeFailures(failures: readonly HistoryFailure[], open: readonly Hi
     others === 0 ? [] : `${counted(others, 'run')} ended without a result`,
   ];
   const counts = `${parts.flat().join(', and ')}.`;
-  if (open.length === 0) return { name, value: `${counts} Each was followed by a run of its kind that passed.` };
+  if (open.length === 0) return { name, value: `${counts} Each was followed by a pass, or needs none.` };
   const names = [...new Set(open.map((failure) => failure.name))];
-  const tone = open.some(({ verdict }) => verdict === 'fail') ? 'bad' : 'caution';
+  const tone = open.some(({ weight }) => weight === 'failure') ? 'bad' : 'caution';
   const unrepaired = `${showList(names)} ${names.length === 1 ? 'has' : 'have'} not passed since.`;
   return { name, verdict: { text: 'Open', tone }, value: `${counts} ${unrepaired}` };
 }

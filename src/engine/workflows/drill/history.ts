@@ -5,7 +5,10 @@ import { writeNewFile } from '../../operations/install/case/case-directory.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { type DrillRecord, drillRecordSchema } from '../../model/drill-record.ts';
 import { RESTORE_DRILL } from '../../model/drill-names.ts';
-import { isSameDrill } from './page.ts';
+import type { RepositoryPlace } from '../../model/proof.ts';
+import { USUAL_PERIOD_MS } from '../repository/attempts/due.ts';
+import { withProof } from './old-records.ts';
+import { type DrilledOn, findRepository, isSameDrill } from './page.ts';
 import { readTextFile } from '../../system/text-file.ts';
 
 /** Largest record that is read, in bytes. */
@@ -33,7 +36,7 @@ export function readRecord(file: string): DrillRecord {
       'Use a newer raft-inspector',
     );
   const parsed = drillRecordSchema.safeParse(document);
-  if (parsed.success) return parsed.data;
+  if (parsed.success) return withProof(parsed.data);
   const issue = parsed.error.issues[0];
   const problem = `is not the record of a drill (${issue?.path.map(String).join('.')} ${issue?.message ?? ''})`;
   throw new CorruptDataError(file, 0, problem, hint);
@@ -119,8 +122,8 @@ function totalPhaseMs(record: DrillRecord, name: string): number | null {
 }
 
 export const RECORD_FILE = 'record.json';
-export const DUE_AFTER_DAYS = 90;
 const DAY_MS = 86_400_000;
+export const DUE_AFTER_DAYS = USUAL_PERIOD_MS / DAY_MS;
 const RECORD_NAME = /^\d{4}-\d{2}-\d{2}-[0-9a-f]{4,16}\.json$/;
 const MOST_RECORDS = 10_000;
 /** The number of runs in a trend. */
@@ -210,7 +213,7 @@ export interface Regression {
 
 /** The earlier runs with the same scenario, engine and size, except those that could not run. */
 export function runsBefore(
-  record: Pick<DrillRecord, 'scenario' | 'engine' | 'nodes' | 'cluster' | 'startedAt' | 'drillId'>,
+  record: DrilledOn & Pick<DrillRecord, 'startedAt' | 'drillId'>,
   history: readonly DrillRecord[],
 ): DrillRecord[] {
   return history.filter(
@@ -249,6 +252,8 @@ export function calculateMedian(values: readonly number[]): number {
 export interface DrillSummary extends Pick<DrillRecord, 'scenario' | 'engine' | 'nodes'> {
   /** The operator's own cluster and the command of the last run. Null if the drill created its cluster. */
   readonly cluster: DrillRecord['cluster'];
+  /** The repository that was restored or read, if one was. */
+  readonly repository: RepositoryPlace | null;
   readonly runs: number;
   readonly passed: number;
   /** The id of the last run. */
@@ -264,15 +269,11 @@ export interface DrillSummary extends Pick<DrillRecord, 'scenario' | 'engine' | 
   readonly regressions: readonly Regression[];
 }
 
-/**
- * Summarizes each kind of drill in the history, and decides whether it is due.
- * @param outdated The ids of the runs that have passed, and no longer count.
- */
+/** Summarizes each kind of drill in the history, and decides from its own runs whether it is due. */
 export function summarizeHistory(
   records: readonly DrillRecord[],
   now: Date,
-  maxAgeMs: number = DUE_AFTER_DAYS * DAY_MS,
-  outdated: ReadonlySet<string> = new Set(),
+  maxAgeMs: number = USUAL_PERIOD_MS,
 ): DrillSummary[] {
   return groupByDrill(records).flatMap((runs) => {
     const last = runs.findLast(countsForDueDate) ?? runs.at(-1);
@@ -282,7 +283,7 @@ export function summarizeHistory(
     const good = decided.findLast((run) => run.verdict === 'pass' && !isAhead(run, now));
     // An earlier backup that passed is no comfort when the latest one is no good.
     const isBadBackup = (last.backup ?? last.restore) !== undefined && decided.at(-1)?.verdict === 'fail';
-    const counts = good !== undefined && !isBadBackup && !outdated.has(good.drillId);
+    const counts = good !== undefined && !isBadBackup;
     const dueAt = counts ? Date.parse(good.startedAt) + maxAgeMs : null;
     const rtos = runs.slice(-TREND_RUNS).flatMap((run) => (run.rtoMs === null ? [] : [run.rtoMs]));
     return {
@@ -290,6 +291,7 @@ export function summarizeHistory(
       engine: last.engine,
       nodes: last.nodes,
       cluster: last.cluster,
+      repository: last.proof?.repository ?? null,
       runs: runs.length,
       passed: runs.filter((run) => run.verdict === 'pass').length,
       lastId: last.drillId,
@@ -310,7 +312,7 @@ export function groupByDrill(records: readonly DrillRecord[]): DrillRecord[][] {
   for (const record of records) {
     // A backup needs its drill only once, on however many spares.
     const size = record.scenario === RESTORE_DRILL ? 0 : record.nodes;
-    const key = `${record.scenario} ${record.engine} ${size} ${record.cluster?.id ?? ''}`;
+    const key = `${record.scenario} ${findRepository(record) ?? `${record.engine} ${size} ${record.cluster?.id ?? ''}`}`;
     if (kinds.get(key)?.push(record) === undefined) kinds.set(key, [record]);
   }
   return [...kinds.values()];
@@ -328,7 +330,7 @@ export function isAhead(record: Pick<DrillRecord, 'startedAt'>, now: Date): bool
 
 /** The day after which a run is due again. */
 export function nextDue(record: Pick<DrillRecord, 'startedAt'>): string {
-  return formatDate(Date.parse(record.startedAt) + DUE_AFTER_DAYS * DAY_MS);
+  return formatDate(Date.parse(record.startedAt) + USUAL_PERIOD_MS);
 }
 
 export function formatDate(ms: number): string {

@@ -1,5 +1,6 @@
 import { RESTORE_DRILL, SNAPSHOT_REHEARSAL } from '../../model/drill-names.ts';
 import type { DrillObjective, DrillRecord, DrillRestore, FollowUp } from '../../model/drill-record.ts';
+import { nameRepository, type RepositoryPlace } from '../../model/proof.ts';
 import type { ReportPage, ReportTile, TrendPoint } from '../../model/report-page.ts';
 import { DEFAULT_KIND } from '../../products/index.ts';
 import {
@@ -272,16 +273,25 @@ export function findRtoLimit({ objectives }: DrillRecord): Pick<TrendPoint, 'lim
   return { limitMs: objective?.limit ?? null, ...(objective?.isDefault && { isDefault: true }) };
 }
 
-type DrilledOn = Pick<DrillRecord, 'scenario' | 'engine' | 'nodes' | 'cluster'>;
+export type DrilledOn = Pick<DrillRecord, 'scenario' | 'engine' | 'nodes' | 'cluster'> & {
+  readonly proof?: { readonly repository: RepositoryPlace | null } | undefined;
+};
 
-/** Runs are comparable only if they have the same scenario, product, size and cluster. */
+/** Identifies the repository that a run is evidence of. */
+export function findRepository({ proof }: Pick<DrilledOn, 'proof'>): string | null {
+  return proof?.repository == null ? null : nameRepository(proof.repository);
+}
+
+/** Runs are comparable only if they have the same scenario, product, size, and repository or cluster. */
 export function isSameDrill(a: DrilledOn, b: DrilledOn): boolean {
-  return a.scenario === b.scenario && a.engine === b.engine && a.nodes === b.nodes && a.cluster?.id === b.cluster?.id;
+  const isSameSubject = (findRepository(a) ?? a.cluster?.id) === (findRepository(b) ?? b.cluster?.id);
+  return a.scenario === b.scenario && a.engine === b.engine && a.nodes === b.nodes && isSameSubject;
 }
 
 /** For example `quorum-loss-3`, `quorum-loss-3 (etcd)`, or `failover (etcd 51ae4641)` on the operator's cluster. */
-export function drillName({ scenario, engine, cluster }: Omit<DrilledOn, 'nodes'>): string {
-  const id = scenario === SNAPSHOT_REHEARSAL || scenario === RESTORE_DRILL ? cluster?.id : cluster?.id.slice(0, 8);
+export function drillName({ scenario, engine, cluster, proof }: Omit<DrilledOn, 'nodes'>): string {
+  const isLabel = scenario === SNAPSHOT_REHEARSAL || scenario === RESTORE_DRILL;
+  const id = proof?.repository?.location ?? (isLabel ? cluster?.id : cluster?.id.slice(0, 8));
   const where = [engine === DEFAULT_KIND && id === undefined ? [] : engine, id ?? []].flat();
   return where.length === 0 ? scenario : `${scenario} (${where.join(' ')})`;
 }

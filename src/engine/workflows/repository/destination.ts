@@ -1,6 +1,7 @@
 // Says where a backup really goes, how long it stays there, and who can read it.
 import path from 'node:path';
 import { counted, showDuration, showList } from '../../model/measure-words.ts';
+import type { RepositoryPlace } from '../../model/proof.ts';
 import { findObjectStoreScheme } from '../../model/repository-location.ts';
 import type { Retention } from './history/retention.ts';
 
@@ -36,6 +37,12 @@ export async function describeDestination(
   if (findObjectStoreScheme(location) === null) return { ...describeFile(path.resolve(location)), ...rules };
   const { bucketUrl, serverEncryption } = await (await import('./s3/settings.ts')).readSettings(location, env);
   return { place: location, endpoint: bucketUrl, ...rules, serverEncryption };
+}
+
+/** The same for every spelling of a repository. */
+export async function locateRepository(location: string): Promise<RepositoryPlace> {
+  const { place, endpoint } = await describeDestination(location, { recipients: [] });
+  return { location: place.replace(/(?<=.)\/+$/, ''), endpoint };
 }
 
 /** A single snapshot file, which the tool neither encrypts nor removes. */

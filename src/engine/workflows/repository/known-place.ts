@@ -8,7 +8,7 @@ import { stateDirectory } from '../../system/state-directory.ts';
 import { makeDirectories, readSmallFile, replaceDurably } from '../../system/durable.ts';
 import { REAL_FILES } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';
-import { describeDestination } from './destination.ts';
+import { locateRepository } from './destination.ts';
 import type { ObjectStore } from './object-store.ts';
 import { MAX_RECORD_BYTES, SNAPSHOTS } from './record.ts';
 
@@ -50,8 +50,8 @@ export class KnownPlace {
   }
 
   static async of(location: string, overrides: readonly string[]): Promise<KnownPlace> {
-    const { place, endpoint } = await describeDestination(location, { recipients: [] });
-    return new KnownPlace(place.replace(/(?<=.)\/+$/, ''), endpoint, !overrides.includes('repository-missing'));
+    const { location: place, endpoint } = await locateRepository(location);
+    return new KnownPlace(place, endpoint, !overrides.includes('repository-missing'));
   }
 
   /** @throws {RefusedError} `repository-missing`. */

@@ -1,7 +1,6 @@
 // One attempt of a restore drill: its clock, what it has learnt so far, and its place in the history of the repository.
-import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { CorruptDataError, InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
+import { InspectorError, RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { FINISHED_CHECK, OWN_CHECK_PREFIX } from '../../../model/drill-names.ts';
 import type { DrillRecord, DrillRestore, FollowUp, ReportHost } from '../../../model/drill-record.ts';
@@ -9,15 +8,19 @@ import type { Finding } from '../../../model/finding.ts';
 import { isLockRefusal } from '../../../operations/change/gate.ts';
 import { HostError } from '../../../sites/host.ts';
 import { untilAborted } from '../../../system/wait.ts';
-import { beginDrillAttempt, type DrillAttempt } from '../../repository/attempts/drill.ts';
+import { type Attempt, type Ending, idOfAttempt, newAttempt, withEnding } from '../../repository/attempts/attempt.ts';
+import { findBasis } from '../../repository/attempts/basis.ts';
+import { Recorder as History } from '../../repository/attempts/recorder.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import { readCatalog } from '../../repository/catalog.ts';
+import { locateRepository } from '../../repository/destination.ts';
 import type { ObjectStore } from '../../repository/object-store.ts';
 import { openRepository } from '../../repository/open.ts';
+import { reportAttempt } from '../attempt-report.ts';
 import { Recorder } from '../timeline.ts';
 import { type Download, download } from './download.ts';
 import { kindOfPoint } from './point.ts';
-import { buildRestoreRecord, type Failure } from './record.ts';
+import { describeDrill, type Failure } from './record.ts';
 import { nameSource, type RestoreRequest } from './request.ts';
 
 const RECORD_MS = 2000;
@@ -44,17 +47,18 @@ export class RestoreAttempt {
   /** When the last check had passed. */
   passedAtMs: number | null = null;
   private backup: Download | null = null;
-  private failure: (Failure & { readonly error: unknown }) | null = null;
+  private failure: Failure | null = null;
 
   private constructor(
     private readonly request: RestoreRequest,
     private readonly store: ObjectStore | null,
-    private readonly history: DrillAttempt | null,
+    private readonly begun: Attempt,
+    private readonly history: History | null,
     place: DrillRestore['place'],
   ) {
     this.recorder = new Recorder(undefined, request.onPhase);
     this.recorder.setZero(0, 'the download begins');
-    this.drillId = history?.drillId ?? `${new Date().toISOString().slice(0, 10)}-${randomBytes(4).toString('hex')}`;
+    this.drillId = idOfAttempt(begun);
     const unknown = { snapshot: null, reached: null, keys: null, cut: null };
     const cleanUp = { isDone: true, detail: 'no data was restored' };
     this.restore = { source: nameSource(request), point: kindOfPoint(request), place, cleanUp, ...unknown };
@@ -63,9 +67,13 @@ export class RestoreAttempt {
   /** Starts the clock. */
   static async begin(request: RestoreRequest, place: DrillRestore['place']): Promise<RestoreAttempt> {
     const store = request.repo === undefined ? null : await openRepository(request.repo);
-    const options = { tool: request.tool, isChosenPoint: kindOfPoint(request) !== 'latest', place };
-    const history = store && (await untilAborted(beginDrillAttempt(store, options), request.signal));
-    return new RestoreAttempt(request, store, history, place);
+    const attempt = newAttempt('drill', kindOfPoint(request) === 'latest' ? 'manual' : 'point', request.tool);
+    // With its place, a drill that is killed still says where a copy of the data may be left.
+    const begun = { ...attempt, content: attempt.content && { ...attempt.content, place } };
+    const history = store && new History(store, begun);
+    if (history !== null)
+      await untilAborted(Promise.all([history.begin(), history.readFailedChecks()]), request.signal);
+    return new RestoreAttempt(request, store, begun, history, place);
   }
 
   get runId(): string {
@@ -102,22 +110,29 @@ export class RestoreAttempt {
 
   /** Judges the attempt, and adds it to the history of the repository. */
   async end(lastFollowUps: readonly FollowUp[]): Promise<RestoreResult> {
-    const { failure, request, backup, recorder } = this;
+    const { failure, request, backup, restore } = this;
     if (this.product === UNKNOWN) this.product = (await this.unlessInterrupted(this.readProduct())) ?? UNKNOWN;
-    const completeAtMs = backup?.completeAtMs ?? null;
-    const record = buildRestoreRecord(this, request, {
-      rpoMs: completeAtMs === null ? null : Math.max(0, recorder.startedAt.getTime() - completeAtMs),
-      failure,
-      lastFollowUps,
+    const origin = backup?.fetched?.origin;
+    const ending = {
+      ...describeDrill(this, request, { backup, failure, lastFollowUps }),
+      basis: (origin && (await findBasis(origin.catalog, origin.backup))) ?? undefined,
+    };
+    await this.unlessInterrupted(this.writeEnding(ending));
+    const record = reportAttempt(withEnding(this.begun, ending), {
+      source: restore.source,
+      repository: request.repo === undefined ? null : await locateRepository(request.repo),
+      command: request.command,
     });
-    await this.unlessInterrupted(
-      this.history?.end(record, this.classify(record), backup?.fetched?.damage, failure?.error),
-    );
     return { record, findings: this.history?.findings ?? [], error: failure?.error ?? null };
   }
 
+  private async writeEnding(ending: Ending): Promise<void> {
+    await this.history?.noteDamage({ damaged: this.backup?.fetched?.damage ?? [] });
+    await this.history?.end(ending);
+  }
+
   /** The repository may be the reason why the operator has ended the drill. */
-  private async unlessInterrupted<T>(work: Promise<T> | undefined): Promise<T | undefined> {
+  private async unlessInterrupted<T>(work: Promise<T>): Promise<T | undefined> {
     if (!this.request.signal.aborted) return work;
     return Promise.race([work, delay(RECORD_MS, undefined, { ref: false })]);
   }
@@ -126,12 +141,5 @@ export class RestoreAttempt {
   private async readProduct(): Promise<string> {
     const catalog = this.store && (await unlessFailed(readCatalog(this.store)));
     return catalog?.backups[0]?.record.product ?? UNKNOWN;
-  }
-
-  private classify({ verdict }: DrillRecord): Parameters<DrillAttempt['end']>[1] {
-    if (verdict === 'pass') return 'passed';
-    if (verdict === 'could-not-run') return this.request.signal.aborted ? 'interrupted' : 'incomplete';
-    if (this.backup?.flaw != null || this.failure?.error instanceof CorruptDataError) return 'damaged';
-    return this.failure === null ? 'check-failed' : 'failed';
   }
 }

@@ -1,21 +1,20 @@
-// Judges a restore drill, and builds its record.
-import { hash } from 'node:crypto';
-import os from 'node:os';
-import { OWN_CHECK_PREFIX, RESTORE_DRILL } from '../../../model/drill-names.ts';
-import type { DrillObjective, DrillRecord, DrillRestore, FollowUp, ReportHost } from '../../../model/drill-record.ts';
-import { asSentence, counted, showDuration, showList, showSize, showTime } from '../../../model/measure-words.ts';
-import { hideSecretsIn } from '../../../model/secrets.ts';
-import { operatorName } from '../../../operations/steps/operator.ts';
-import { listFacts } from '../../../report/parts.ts';
-import { describeObjectives } from '../../../report/words.ts';
+// Judges a restore drill, and says what its record holds.
+import path from 'node:path';
+import { CorruptDataError, InspectorError, RefusedError } from '../../../errors.ts';
+import { FINISHED_CHECK, nameOwnCheck } from '../../../model/drill-names.ts';
+import type { DrillObjective, DrillRestore, FollowUp, ReportHost } from '../../../model/drill-record.ts';
+import { showList } from '../../../model/measure-words.ts';
+import { missedWords } from '../../../report/words.ts';
+import type { Ending } from '../../repository/attempts/attempt.ts';
+import { hideCommands } from '../../repository/attempts/objects.ts';
 import { carryFollowUps, decideVerdict } from '../record.ts';
-import { buildTimeline, type Recorder } from '../timeline.ts';
+import type { Recorder } from '../timeline.ts';
+import type { Download } from './download.ts';
 import { listLimits, type RestoreRequest } from './request.ts';
 import { RESTORE_TITLE } from './scenario.ts';
 
 /** What an attempt has learnt. */
 interface Observed {
-  readonly drillId: string;
   readonly hosts: ReportHost[];
   readonly recorder: Recorder;
   readonly restore: DrillRestore;
@@ -28,74 +27,68 @@ interface Observed {
 export interface Failure {
   readonly verdict: 'fail' | 'could-not-run';
   readonly problem: string;
+  readonly error: unknown;
 }
 
-interface Ending {
-  readonly rpoMs: number | null;
+interface Course {
+  readonly backup: Download | null;
   readonly failure: Failure | null;
   readonly lastFollowUps: readonly FollowUp[];
 }
 
-export function buildRestoreRecord(observed: Observed, request: RestoreRequest, ending: Ending): DrillRecord {
-  const { drillId, recorder, restore, hosts, passedAtMs } = observed;
+export function describeDrill(observed: Observed, request: RestoreRequest, course: Course): Ending {
+  const { recorder, restore, hosts, passedAtMs } = observed;
   const { file, text } = request.source;
-  const { failure, rpoMs } = ending;
+  const { snapshot } = restore;
+  const { failure, backup } = course;
   const endMs = recorder.nowMs();
   const rtoMs = passedAtMs === null ? null : Math.round(passedAtMs);
+  const rpoMs = backup?.completeAtMs == null ? null : Math.max(0, recorder.startedAt.getTime() - backup.completeAtMs);
   const objectives = failure?.verdict === 'could-not-run' ? [] : judgeObjectives(request, { rtoMs, rpoMs });
   const { verdict, problem } = failure ?? decideVerdict(recorder.checks, objectives);
-  const judged = { verdict, problem };
-  const record: DrillRecord = {
-    drillId,
-    scenario: RESTORE_DRILL,
-    engine: observed.product,
-    seed: file.seed ?? '',
-    ...judged,
-    rtoMs,
-    ...(rpoMs !== null && { rpoMs }),
-    rpo: { acknowledged: 0, lost: null, duplicated: null },
-    objectives,
-    phases: recorder.phases.map(({ name, fromMs, toMs, ok }) => ({
-      name,
-      startedAt: new Date(recorder.startedAt.getTime() + fromMs).toISOString(),
-      durationMs: Math.round((toMs ?? endMs) - fromMs),
-      ok,
-    })),
-    checks: recorder.checks,
-    followUps: carryFollowUps(file, ending.lastFollowUps),
-    version: 1,
-    tool: request.tool,
-    startedAt: recorder.startedAt.toISOString(),
-    durationMs: Math.round(endMs),
-    title: file.title ?? RESTORE_TITLE,
-    service: file.service,
-    environment: file.environment,
-    nodes: Math.max(1, hosts.length),
-    // The files of one directory are the backups of one cluster, whose drills can be compared.
-    cluster: { id: request.repo ?? restore.source.replace(/[^/:]*$/, '*'), command: request.command },
-    restore,
-    ...(restore.point !== 'latest' && { isChosenPoint: true }),
-    electionMs: null,
-    ...(hosts.length > 0 && { hosts }),
-    ...(recorder.events.length > 0 && { events: recorder.events.toSorted((a, b) => a.at.localeCompare(b.at)) }),
-    failureRatePercent: null,
-    replicaLag: null,
-    statement: writeStatement(observed, { ...judged, objectives, rtoMs, ...(rpoMs !== null && { rpoMs }) }),
-    timeline: { ...buildTimeline(recorder, [], endMs), writes: [] },
-    steps: [],
-    decision: [],
-    drillFile: text,
-    provenance: listFacts({
-      tool: `raft-inspector ${request.tool}`,
-      command: request.command,
-      host: `${os.hostname()}, ${os.type()} ${os.release()} ${os.arch()}`,
-      initiator: operatorName(),
+  const outcome = verdict === 'pass' ? 'passed' : classifyFailure(course, request);
+  return {
+    outcome,
+    detail: outcome === 'passed' ? 'the backup was restored' : explainFailure(observed, course, objectives),
+    problem: problem ?? undefined,
+    product: observed.product,
+    place: restore.place,
+    ...(snapshot && {
+      snapshot: { ...snapshot, object: request.repo ? `snapshots/${path.basename(snapshot.path)}` : snapshot.path },
     }),
-    artefacts: [{ name: 'drill.yaml', sha256: hash('sha256', text) }],
-    controls: file.controls,
+    reached: restore.reached ?? undefined,
+    phases: recorder.phases.map(({ name, ok, fromMs, toMs }) => {
+      return { name, ok, atMs: Math.round(fromMs), durationMs: Math.round((toMs ?? endMs) - fromMs) };
+    }),
+    checks: recorder.checks.map((check) => ({ ...check, command: nameOwnCheck(check.name) ?? undefined })),
+    notTested: listUntested(observed),
+    drill: {
+      verdict,
+      title: file.title ?? RESTORE_TITLE,
+      seed: file.seed ?? '',
+      nodes: Math.max(1, hosts.length),
+      service: file.service,
+      environment: file.environment,
+      startedAt: recorder.startedAt.toISOString(),
+      durationMs: Math.round(endMs),
+      rtoMs,
+      ...(rpoMs !== null && { rpoMs }),
+      objectives,
+      controls: file.controls,
+      // The files of one directory are the backups of one cluster, whose drills can be compared.
+      label: request.repo ?? restore.source.replace(/[^/:]*$/, '*'),
+      point: restore.point,
+      keys: restore.keys,
+      sha256: snapshot?.sha256 ?? null,
+      cut: restore.cut,
+      isClean: restore.cleanUp.isDone,
+      cleanUp: restore.cleanUp.detail,
+      hosts,
+      events: recorder.events.toSorted((a, b) => a.at.localeCompare(b.at)),
+      drillFile: text,
+      followUps: carryFollowUps(file, course.lastFollowUps),
+    },
   };
-  // The drill file has to match its hash.
-  return { ...hideSecretsIn(record), drillFile: text };
 }
 
 const POINTS = {
@@ -114,41 +107,50 @@ function judgeObjectives(request: RestoreRequest, measured: Record<keyof typeof 
   });
 }
 
-type Judged = Pick<DrillRecord, 'verdict' | 'problem' | 'objectives' | 'rtoMs' | 'rpoMs'>;
+/** A missed objective is `check-failed`. */
+function classifyFailure(course: Course, { signal }: RestoreRequest): Ending['outcome'] {
+  if (course.failure?.verdict === 'could-not-run') return signal.aborted ? 'interrupted' : 'incomplete';
+  if (isDamaged(course)) return 'damaged';
+  return course.failure === null ? 'check-failed' : 'failed';
+}
 
-/** The five sentences of a report: what was broken, done, proven and not tested, and whether the objectives held. */
-function writeStatement({ restore, recorder, notTested }: Observed, judged: Judged): string[] {
-  const own = recorder.checks.filter(({ name }) => name.startsWith(OWN_CHECK_PREFIX));
-  const isProven = judged.rtoMs !== null && !recorder.checks.some(({ ok }) => ok === false);
-  const checked = own.length === 0 ? '' : `, and ${counted(own.length, 'check')} of your own passed against it`;
-  const gaps = [
+function isDamaged({ backup, failure }: Course): boolean {
+  return backup?.flaw != null || failure?.error instanceof CorruptDataError;
+}
+
+/** The drill's own sentence, like the message of an error, can quote a server or a check, and thus stored values. */
+function explainFailure({ recorder, restore }: Observed, course: Course, objectives: DrillObjective[]): string {
+  const failed = hideCommands(recorder.checks, 'name').filter(
+    ({ name, ok }) => ok === false && name !== FINISHED_CHECK,
+  );
+  const phase = hideCommands(recorder.phases, 'name').find(({ ok }) => !ok);
+  const damaged = course.backup?.fetched?.damage[0];
+  const reasons = [
+    damaged === undefined ? [] : `${damaged.object} ${damaged.problem}`,
+    damaged === undefined && isDamaged(course) ? 'an object of the backup is damaged or missing' : [],
+    describeError(course.failure?.error) ?? [],
+    failed.length === 0 ? [] : `these checks did not pass: ${showList(failed.map(({ name }) => name))}`,
+    objectives.filter(({ ok, measured }) => !ok && measured !== null).map((missed) => missedWords(missed)),
+    failed.length === 0 && phase !== undefined ? `the phase "${phase.name}" did not succeed` : [],
+    restore.cleanUp.isDone ? [] : 'the targets were not cleaned up',
+  ].flat();
+  return reasons.join('; ') || 'it ended before its checks';
+}
+
+function describeError(error: unknown): string | null {
+  if (!(error instanceof InspectorError)) return null;
+  if (!(error instanceof RefusedError)) return `it ended with the error ${error.code}`;
+  return error.rule === 'wrong-key'
+    ? 'no private key that opens the backup was given (wrong-key)'
+    : `it was refused by the rule ${error.rule}`;
+}
+
+function listUntested({ recorder: { checks }, restore, notTested, passedAtMs }: Observed): string[] {
+  const isUnchecked = passedAtMs !== null && checks.every(({ name, ok }) => ok !== false && !nameOwnCheck(name));
+  return [
     ...notTested,
-    ...(own.length === 0 && isProven ? ['No application was tested, because no check was given.'] : []),
+    ...(isUnchecked ? ['No application was tested, because no check was given.'] : []),
     ...(restore.point === 'latest' ? [] : ['The newest state was not restored, so the RPO rests on the listing.']),
     'The time to notice a disaster, to get the machines and keys, and to redirect the clients is not included.',
   ];
-  return [
-    `Nothing was broken. The drill assumes that ${restore.source} is all that is left of the cluster.`,
-    describeWork(restore),
-    isProven
-      ? `The copy served${checked}.`
-      : asSentence(`it is not proven that the cluster can be restored: ${judged.problem}`),
-    gaps.join(' '),
-    describeFigures(judged),
-  ];
-}
-
-function describeWork({ snapshot, reached, place, cleanUp }: DrillRestore): string {
-  if (snapshot === null) return 'The backup could not be opened.';
-  const taken = snapshot.takenAt === null ? '' : `, taken at ${showTime(snapshot.takenAt)}`;
-  const log = reached?.replayed ? ` and ${counted(reached.replayed, 'entry', 'entries')} of the log after it` : '';
-  const where = place.kind === 'local' ? 'one server on this machine' : showList(place.names);
-  const restored = `The drill used a snapshot (${showSize(snapshot.bytes)}${taken})${log} for a restore onto ${where}.`;
-  return `${restored} ${asSentence(cleanUp.detail)}`;
-}
-
-function describeFigures({ objectives, rtoMs, rpoMs }: Judged): string {
-  if (rtoMs === null) return 'No recovery time was measured.';
-  const loss = rpoMs === undefined ? '' : ` A disaster would have lost the last ${showDuration(rpoMs)} at most.`;
-  return `The recovery took ${showDuration(rtoMs)}.${loss} ${describeObjectives(objectives)}`;
 }

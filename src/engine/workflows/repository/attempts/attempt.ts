@@ -1,35 +1,18 @@
-// A verification, rehearsal, drill or real restore in the history of a repository, as docs/formats/repository-history.md describes it.
+// The one record of a verification, rehearsal, restore drill or real restore. docs/formats/repository-history.md describes it.
 import { hash } from 'node:crypto';
 import os from 'node:os';
 import { z } from 'zod';
+import {
+  drillRecordSchema,
+  type FollowUp,
+  reportEventSchema,
+  reportHostSchema,
+  restoreSchema,
+} from '../../../model/drill-record.ts';
+import { type AttemptKind, BASIS, type Mode, MODES, type Outcome, OUTCOMES } from '../../../model/proof.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { isGone, markThisProcess, PROCESS_MARK } from '../process-mark.ts';
 import { nameByTime, timeInName } from '../record.ts';
-import { BASIS } from './basis.ts';
-import { DRILL_EVIDENCE, PLACE } from './drill-evidence.ts';
-
-export type AttemptKind = 'verification' | 'rehearsal' | 'drill' | 'restore';
-
-/** `point` is the rehearsal or drill of a state that the operator chose, which says nothing about the newest one. */
-const MODES = ['scheduled', 'manual', 'point'] as const;
-
-/** If an attempt has several objects, the one whose outcome comes last here counts. */
-export const OUTCOMES = [
-  'begun',
-  'killed',
-  'interrupted',
-  /** Something was lacking that is no fault of the backup, such as a key, a program or room. */
-  'incomplete',
-  'passed',
-  /** The backup was restored, and a check, an unseal key or an objective of the operator's did not pass. */
-  'check-failed',
-  /** An object was damaged or missing. */
-  'damaged',
-  'failed',
-] as const;
-
-export type Mode = (typeof MODES)[number];
-export type Outcome = (typeof OUTCOMES)[number];
 
 /** The name of the checks that `--check` adds. */
 export const OWN_CHECK = 'check';
@@ -51,12 +34,51 @@ const ORIGIN = z.object({
   ...PROCESS_MARK.shape,
 });
 
-/** No text in it comes from a server, or from a command of the operator's, because those can show stored values. */
+/**
+ * A field that only the operator's own report gets. A history is not encrypted, and whatever was typed, or printed by a
+ * server or a check, can show a secret or a stored value. Parsing drops it, like every field that is not named here.
+ */
+const unstored = <T = string>() =>
+  z
+    .custom<T>()
+    .optional()
+    .transform(() => undefined);
+
+/** What only a restore drill has. */
+const DRILL = z.object({
+  ...drillRecordSchema.pick({
+    verdict: true,
+    title: true,
+    seed: true,
+    nodes: true,
+    service: true,
+    environment: true,
+    startedAt: true,
+    durationMs: true,
+    rtoMs: true,
+    rpoMs: true,
+    objectives: true,
+    controls: true,
+  }).shape,
+  label: z.string().nullable(),
+  ...restoreSchema.pick({ point: true, keys: true }).shape,
+  sha256: z.string().nullable(),
+  cut: z.object({ isProven: z.boolean(), allowed: z.array(z.string()), detail: unstored() }).nullable(),
+  isClean: z.boolean(),
+  cleanUp: unstored(),
+  hosts: z.array(reportHostSchema.extend({ found: unstored<string | null>() })),
+  events: z.array(reportEventSchema.extend({ detail: unstored() })),
+  drillFile: unstored(),
+  followUps: unstored<FollowUp[]>(),
+});
+
 const EVIDENCE = z.object({
   detail: z.string(),
+  /** The whole reason of a failure. */
+  problem: unstored(),
   product: z.string().optional(),
   basis: BASIS.optional(),
-  /** The snapshot that was restored, and the last entry that was applied to it. */
+  /** The snapshot that was restored, by its name in the repository or the path of its file, and the state that it reached. */
   snapshot: z.object({ object: z.string(), bytes: count, takenAt: z.string().nullable() }).optional(),
   reached: z
     .object({
@@ -67,21 +89,34 @@ const EVIDENCE = z.object({
     })
     .optional(),
   server: z.string().optional(),
+  isolation: unstored(),
   restoreMs: z.number().optional(),
   phases: z.array(z.object({ name: z.string(), ok: z.boolean(), atMs: z.number(), durationMs: z.number() })).optional(),
-  /** `id` identifies a check of the operator's. */
-  checks: z.array(z.object({ name: z.string(), ok: z.boolean().nullable(), id: z.string().optional() })).optional(),
+  /** A check of the operator's has a `command`, which `id` identifies. */
+  checks: z
+    .array(
+      z.object({
+        name: z.string(),
+        ok: z.boolean().nullable(),
+        id: z.string().optional(),
+        command: unstored(),
+        detail: unstored(),
+      }),
+    )
+    .optional(),
+  /** What even a pass leaves untested, as sentences. */
+  notTested: unstored<readonly string[]>(),
   /** What a verification has read. */
   read: z.object({ snapshots: count, segments: count, undecrypted: count }).optional(),
-  /** Where a drill restores the backup, and what only its report needs. */
-  place: PLACE.optional(),
-  drill: DRILL_EVIDENCE.optional(),
+  /** Where a drill restores the backup. */
+  place: restoreSchema.shape.place.optional(),
+  drill: DRILL.optional(),
 });
 
 export const CONTENT = z.object({ ...ORIGIN.shape, ...EVIDENCE.partial().shape, endedAt: z.iso.datetime().optional() });
 
-export type Content = z.output<typeof CONTENT>;
-export type Evidence = z.output<typeof EVIDENCE>;
+export type Content = z.input<typeof CONTENT>;
+export type Evidence = z.input<typeof EVIDENCE>;
 export type Ending = Evidence & { readonly outcome: Exclude<Outcome, 'begun'> };
 
 /** All that the name of an object says. */

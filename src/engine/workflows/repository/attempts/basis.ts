@@ -1,19 +1,9 @@
 // Says whether an earlier proof is still about the present backup.
 import crypto from 'node:crypto';
-import { z } from 'zod';
+import type { Basis } from '../../../model/proof.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import { findNewest } from '../history/target.ts';
 import { type Backup, type Catalog, isUsable } from '../history/types.ts';
-
-/** A restore that has worked need not work any more after one of these has changed. */
-export const BASIS = z.object({
-  timeline: z.int(),
-  recipients: z.array(z.string()),
-  /** Changes with the keys that unseal the backup. Null if the product has no seal. */
-  seal: z.string().nullable(),
-});
-
-export type Basis = z.output<typeof BASIS>;
 
 export async function loadReplayRules({ backups }: Catalog) {
   return PRODUCTS.find(({ name }) => name === backups[0]?.record.product)?.data?.loadReplayRules();
@@ -30,6 +20,7 @@ export async function findBasis(catalog: Catalog, backup = findPresentBackup(cat
   if (backup === undefined) return null;
   const hasSeal = (await loadReplayRules(catalog))?.listKeyChanges != null;
   return {
+    clusterId: backup.record.clusterId,
     timeline: backup.timeline,
     recipients: backup.record.recipients.toSorted(),
     seal: hasSeal ? (backup.record.sealId ?? guessSeal(catalog, backup)) : null,
@@ -50,11 +41,17 @@ function guessSeal(catalog: Catalog, { timeline, record }: Backup): string {
   return crypto.hash('sha256', JSON.stringify([findLastHistory(catalog, timeline), record.needs]), 'hex').slice(0, 16);
 }
 
+/** Without both ids, only an unbroken timeline shows it. */
+export function isSameCluster(a: Basis, b: Basis): boolean {
+  return a.clusterId == null || b.clusterId == null ? a.timeline === b.timeline : a.clusterId === b.clusterId;
+}
+
 /** Completes "it does not count, because ". Returns null if the proof counts. */
 export function findChange(proven: Basis | undefined, present: Basis | null): string | null {
   if (present === null) return 'the repository holds no snapshot of the present cluster';
   if (proven === undefined) return 'nothing shows that it was about the present backup';
   if (proven.timeline !== present.timeline) return 'the cluster has begun another timeline since';
+  if (!isSameCluster(proven, present)) return `it is of the cluster ${proven.clusterId}`;
   if (proven.recipients.join() !== present.recipients.join()) return 'the age recipients have changed since';
   return proven.seal === present.seal ? null : 'the keys of the seal may have changed since';
 }

@@ -8,7 +8,7 @@ import { hideSecrets } from '../../../model/secrets.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { readJson, writeJson } from '../record.ts';
 import { type Attempt, OWN_CHECK } from './attempt.ts';
-import { hideCommands } from './drill-evidence.ts';
+import { hideCommands } from './objects.ts';
 
 const FOLDER = 'history/check';
 const NAME =

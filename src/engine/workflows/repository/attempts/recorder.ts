@@ -17,7 +17,7 @@ import type { ObjectStore } from '../object-store.ts';
 import { SNAPSHOTS } from '../record.ts';
 import { LOG } from '../segment.ts';
 import { type Attempt, type Ending, withEnding } from './attempt.ts';
-import { type CheckResult, type FailedCheck, readFailedChecks, recordChecks } from './failed-checks.ts';
+import { type FailedCheck, identifyCheck, readFailedChecks, recordChecks } from './failed-checks.ts';
 import { writeAttempt } from './objects.ts';
 
 export class Recorder {
@@ -54,14 +54,20 @@ export class Recorder {
     this.failedChecks = (await unlessFailed(readFailedChecks(this.store))) ?? [];
   }
 
-  async noteChecks(results: readonly CheckResult[]): Promise<void> {
-    if (results.length > 0) await this.write(() => recordChecks(this.store, this.attempt, results, this.failedChecks));
-  }
-
   /** Only the first ending counts. */
   end(ending: Ending): Promise<Attempt> {
-    const ended = withEnding(this.attempt, ending);
-    return (this.ending ??= this.write(() => writeAttempt(this.store, ended)).then(() => ended));
+    return (this.ending ??= this.writeEnding(ending));
+  }
+
+  private async writeEnding(ending: Ending): Promise<Attempt> {
+    const checks = ending.checks?.map((check) =>
+      check.command === undefined ? check : { ...check, id: identifyCheck(check.command) },
+    );
+    const ended = withEnding(this.attempt, { ...ending, checks });
+    const own = (checks ?? []).flatMap(({ command, ok }) => (command === undefined ? [] : { command, ok }));
+    if (own.length > 0) await this.write(() => recordChecks(this.store, this.attempt, own, this.failedChecks));
+    await this.write(() => writeAttempt(this.store, ended));
+    return ended;
   }
 
   private async write(work: () => Promise<unknown>): Promise<void> {

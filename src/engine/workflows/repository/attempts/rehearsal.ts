@@ -1,7 +1,8 @@
-// The part of `snapshot rehearse --repo` that concerns the repository: what is fetched, and what is recorded.
+// What `snapshot rehearse` records, and what it fetches from a repository.
 import { CheckFailedError, CorruptDataError, RefusedError, type RuleId } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
-import { showList } from '../../../model/measure-words.ts';
+import { asSentence, showList } from '../../../model/measure-words.ts';
+import type { Mode } from '../../../model/proof.ts';
 import type { SnapshotRehearsal } from '../../../model/verify-report.ts';
 import { planReplay, type Replay, type ReplayOptions } from '../../../operations/replay/plan.ts';
 import { readCatalog } from '../catalog.ts';
@@ -13,13 +14,13 @@ import { DamagedObjectError } from '../read-log.ts';
 import { confirmDamage } from '../verify.ts';
 import { type Attempt, type Ending, type Evidence, OWN_CHECK } from './attempt.ts';
 import { findBasis } from './basis.ts';
-import { identifyCheck } from './failed-checks.ts';
 import { type Recorder, toEnding } from './recorder.ts';
 
 /** Without a target, these say that the repository has lost a part of its newest state. */
 const LOSSES: readonly RuleId[] = ['log-gap', 'no-good-backup'];
 /** These are about the content of the backup. Other refusals are about the command, or about this machine. */
 const FAULTS: readonly RuleId[] = ['other-history', 'forced-recovery'];
+const LEFT_OUT = 'your own hosts, configuration, certificates and clients were not tested';
 
 export class RepositoryRehearsal {
   /** It is read before the download, so that a proof is never credited to a later change. */
@@ -61,25 +62,11 @@ export class RepositoryRehearsal {
     }
   }
 
-  /** @param commands Those of `--check`, in the order in which they have run. */
   async endWith(report: SnapshotRehearsal, commands: readonly string[] = []): Promise<Attempt> {
-    const { snapshot, server, restoreMs, phases, checks } = report;
-    const backup = this.findBackup(snapshot.path);
-    const own = checks.filter(({ name }) => name === OWN_CHECK);
-    const results = own.map(({ ok }, at) => ({ command: commands[at] ?? '', ok }));
-    await this.recorder.noteChecks(results);
+    const { path } = report.snapshot;
     return this.recorder.end({
-      ...judgeReport(report, this.recorder.attempt),
-      ...(await this.describeBackup(backup)),
-      snapshot: { object: snapshot.path.slice(this.store.location.length + 1), ...pickFacts(snapshot) },
-      reached: findReached(report),
-      server: server ?? undefined,
-      restoreMs: restoreMs ?? undefined,
-      phases: phases.map(({ name, ok, atMs, durationMs }) => ({ name, ok, atMs, durationMs })),
-      checks: checks.map((check) => {
-        const command = results[own.indexOf(check)]?.command;
-        return { name: check.name, ok: check.ok, ...(command !== undefined && { id: identifyCheck(command) }) };
-      }),
+      ...describeRehearsal(report, commands, this.recorder.attempt.mode, path.slice(this.store.location.length + 1)),
+      ...(await this.describeBackup(this.findBackup(path))),
     });
   }
 
@@ -129,17 +116,34 @@ export class RepositoryRehearsal {
   }
 }
 
-/** The state that a rehearsal has restored. */
-export function findReached({ snapshot, asOf: { index, time, bound } }: SnapshotRehearsal) {
-  return { index, time, bound, replayed: Math.max(0, (index ?? 0) - (snapshot.index ?? index ?? 0)) };
-}
-
-function pickFacts({ bytes, takenAt }: SnapshotRehearsal['snapshot']) {
-  return { bytes, takenAt };
+/** @param commands Those of `--check`, in the order in which they have run. */
+export function describeRehearsal(
+  report: SnapshotRehearsal,
+  commands: readonly string[] = [],
+  mode: Mode = 'manual',
+  object = report.snapshot.path,
+): Ending {
+  const { snapshot, asOf, checks } = report;
+  const { index, time, bound } = asOf;
+  const own = checks.filter(({ name }) => name === OWN_CHECK);
+  const untested = [...checks.filter(({ ok }) => ok === null).map(({ detail }) => detail), ...report.limits, LEFT_OUT];
+  return {
+    ...judgeReport(report, mode),
+    problem: report.detail,
+    product: report.product ?? undefined,
+    snapshot: { object, bytes: snapshot.bytes, takenAt: snapshot.takenAt },
+    reached: { index, time, bound, replayed: Math.max(0, (index ?? 0) - (snapshot.index ?? index ?? 0)) },
+    server: report.server ?? undefined,
+    isolation: report.isolation?.detail,
+    restoreMs: report.restoreMs ?? undefined,
+    phases: report.phases,
+    checks: checks.map((check) => ({ ...check, command: commands[own.indexOf(check)] })),
+    notTested: untested.map((text) => asSentence(text)),
+  };
 }
 
 /** The report's own sentence can quote a server or a check, and thus stored values. */
-function judgeReport({ verdict, detail, server, phases, checks }: SnapshotRehearsal, { mode }: Attempt): Ending {
+function judgeReport({ verdict, detail, server, phases, checks }: SnapshotRehearsal, mode: Mode): Ending {
   if (verdict === 'pass') return { outcome: 'passed', detail };
   const phase = phases.find(({ ok }) => !ok)?.name;
   const named = (wanted: (check: (typeof checks)[number]) => boolean): string[] => [

@@ -1,18 +1,11 @@
 // Finds the few attempts from which a repository is judged, however long its history is.
+import { type AttemptKind, FAILURES, type Outcome } from '../../../model/proof.ts';
 import { isFuture } from '../history/types.ts';
 import type { ObjectStore } from '../object-store.ts';
-import {
-  type Attempt,
-  ATTEMPT_LIMIT_MS,
-  type AttemptKind,
-  type AttemptName,
-  mayBeRunning,
-  type Outcome,
-  startOf,
-} from './attempt.ts';
+import { type Attempt, ATTEMPT_LIMIT_MS, type AttemptName, mayBeRunning, startOf } from './attempt.ts';
 import { listAttempts, readAttempt } from './objects.ts';
 
-const VERDICTS: readonly Outcome[] = ['passed', 'check-failed', 'damaged', 'failed'];
+const VERDICTS: readonly Outcome[] = ['passed', ...FAILURES];
 
 /** Rehearsals of earlier points, and attempts that are dated in the future, are no part of it. */
 export interface Standing {

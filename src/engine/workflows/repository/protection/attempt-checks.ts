@@ -3,6 +3,7 @@ import { commandText, placeholder } from '../../../model/command.ts';
 import { type DoctorCheck, good, warning, wrong } from '../../../model/doctor-check.ts';
 import { showDuration, showTime } from '../../../model/measure-words.ts';
 import { type Attempt, describeOutcome, OWN_CHECK, startOf } from '../attempts/attempt.ts';
+import { USUAL_PERIOD_MS } from '../attempts/due.ts';
 import type { Standing } from '../attempts/standing.ts';
 import { timeInName } from '../record.ts';
 import type { Proofs } from './proofs.ts';
@@ -10,8 +11,6 @@ import { GRACE_MS } from './tasks.ts';
 
 export const READ_THE_LOG = 'Read the log of snapshot follow';
 const REHEARSE = 'Run snapshot rehearse --repo';
-/** Without a schedule, a proof lasts as long as it does for `drill history`. */
-const UNSCHEDULED_MS = 90 * 86_400_000;
 
 interface Context {
   /** How often a shipper rehearses, if one does. */
@@ -67,7 +66,7 @@ function judgeProofs(proofs: Proofs, { everyMs, isWeak, nowMs }: Context): Docto
   }
   if (change !== null) return warning('restore', proven, REHEARSE);
   if (provenMs === 0) return warning('restore', proven, 'Add --rehearse-every 7d to snapshot follow');
-  if (nowMs - provenMs <= (everyMs ?? UNSCHEDULED_MS) + GRACE_MS) return good('restore', proven);
+  if (nowMs - provenMs <= (everyMs ?? USUAL_PERIOD_MS) + GRACE_MS) return good('restore', proven);
   return warning('restore', `${proven}, and the next is overdue`, everyMs === undefined ? REHEARSE : READ_THE_LOG);
 }
 

@@ -1,14 +1,7 @@
 // What the rehearsals in the history say about the present backup. Doctor, the metrics and the scheduler all ask here.
-import {
-  type Attempt,
-  ATTEMPT_LIMIT_MS,
-  describeOutcome,
-  endOf,
-  type Outcome,
-  startOf,
-  withEnding,
-} from '../attempts/attempt.ts';
-import { type Basis, findBasis, findChange, findLastHistory } from '../attempts/basis.ts';
+import { type Basis, FAILURES, type Outcome } from '../../../model/proof.ts';
+import { type Attempt, ATTEMPT_LIMIT_MS, describeOutcome, endOf, startOf, withEnding } from '../attempts/attempt.ts';
+import { findBasis, findChange, findLastHistory } from '../attempts/basis.ts';
 import { type FailedCheck, readFailedChecks } from '../attempts/failed-checks.ts';
 import { findAttempt, writeAttempt } from '../attempts/objects.ts';
 import { readStanding, type Standing } from '../attempts/standing.ts';
@@ -79,7 +72,7 @@ function hasChangedSince(atMs: number, catalog: Catalog, { timeline, recipients,
 
 export function toTaskOutcome(outcome: Outcome): TaskRecord['outcome'] {
   if (outcome === 'passed') return 'done';
-  return ['failed', 'damaged', 'check-failed'].includes(outcome) ? 'failed' : 'incomplete';
+  return FAILURES.includes(outcome) ? 'failed' : 'incomplete';
 }
 
 /** The last result, as the record of a task has it. An attempt without a verdict does not hide a failure before it. */
