@@ -22,6 +22,7 @@ import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { readProtection } from '../../src/engine/workflows/repository/protection/status.ts';
 import { nameByTime, writeJson } from '../../src/engine/workflows/repository/record.ts';
 import { ensureBuilt, ROOT, runJson } from '../helpers/cli.ts';
+import { pause } from '../helpers/pause.ts';
 import { DIGEST, restoreRecord } from '../helpers/restore-record.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { MemoryStore } from './model/memory-store.ts';
@@ -167,7 +168,7 @@ describe('restore drills in the history of a repository', () => {
     await (await begin()).end(failure(new RefusedError('wrong-key', '', '')));
     const damage = [{ object: 'log/a/1', problem: 'has a wrong checksum' }];
     await (await begin()).end({ ...failure(null), backup: { flaw: 'damage', fetched: { damage } } });
-    const problems = (await read()).records.map(({ problem }) => problem).sort();
+    const problems = (await read()).records.map(({ problem }) => problem ?? '').sort();
     assert.match(problems.join('\n'), /no private key that opens.*\n.*log\/a\/1 has a wrong checksum/);
   });
 
@@ -233,6 +234,15 @@ describe('restore drills in the history of a repository', () => {
     assert.deepEqual([stamp, backups[0]?.drill.passedAt, (await judge()).provenAt], ['INCOMPLETE', null, null]);
   });
 
+  it('still counts after a drill of an earlier cluster', async () => {
+    const earlier = await findBasis(await readCatalog(store));
+    await storeSnapshot(DAY_MS, { timeline: 2 });
+    await (await begin()).end();
+    await pause(5);
+    await (await begin(true)).end({}, { basis: earlier });
+    assert.equal((await judgeRuns()).stamp, 'ON TRACK');
+  });
+
   describe('a result that only a directory has', () => {
     const here = { location: path.resolve(new MemoryStore().location), endpoint: null };
     const basis = { clusterId: 'a', timeline: 1, recipients: [], seal: null };
@@ -292,4 +302,31 @@ describe('the drills in fixtures/repository', () => {
     assert.deepEqual([passed?.verdict, passed?.restore?.keys, passed?.restore?.reached?.replayed], ['pass', 301, 300]);
     assert.equal(report('2027-01-02-00000000').code, 2);
   });
+});
+
+describe('the results of staging and production in fixtures/repository', () => {
+  let root: string;
+  before(() => {
+    ensureBuilt();
+    root = temporaryDirectory('raft-inspector-history-');
+    spawnSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/two-repositories.tar.gz')], { cwd: root });
+  });
+  after(() => fs.rmSync(root, { recursive: true }));
+
+  for (const version of ['0.5.0', 'tied'])
+    it(`of ${version} count only for their own repository`, () => {
+      const cwd = path.join(root, version);
+      const drilled = (...words: string[]) => {
+        const { backups } = runJson<any>(['drill', 'history', '--history', 'history', ...words], { cwd }).envelope.data;
+        return backups.slice(0, 2).map(({ name, drill }: any) => [path.basename(name), drill.passedAt !== null]);
+      };
+      const both = [
+        ['staging', true],
+        ['production', false],
+      ];
+      assert.deepEqual(drilled(), both);
+      // The directory is the only evidence for a user who may not write to the repositories.
+      for (const repo of ['staging', 'production']) fs.rmSync(path.join(cwd, repo, 'history'), { recursive: true });
+      assert.deepEqual(drilled('--repo', 'staging', '--repo', 'production/'), both);
+    });
 });

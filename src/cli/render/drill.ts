@@ -186,8 +186,10 @@ export function* drillHistoryScreen(judged: JudgedHistory, shown: ShownHistory, 
   if (isStamped) yield* backupLines(judged, period, style);
   if (standings.length === 0) return;
   const rto = (value: number | null): string | null => (value === null ? null : showDuration(value));
+  const isNamedAbove = isStamped && judged.backups.length === 1;
   const name = (drill: history.DrillSummary): string =>
-    `${style.strong(drill.scenario)}${nameStanding(drill).slice(drill.scenario.length)}`;
+    style.strong(drill.scenario) +
+    (isNamedAbove && drill.repository !== null ? '' : nameStanding(drill).slice(drill.scenario.length));
   const last = (verdict: DrillRecord['verdict']): string => style.state(verdict.replaceAll('-', ' '));
   yield* table(style, standings, [
     { header: 'DRILL', cell: name },

@@ -43,7 +43,7 @@ function buildSections(page: HistoryPage): Section[] {
   const own = 'Each backup is judged by its own evidence. The dates are those of the day on which this page was made.';
   const rehearsal = 'A rehearsal restores the backup onto one isolated server. A verification only reads it.';
   const trend = 'Each chart shows the time until the service was back. A limit that is near is drawn as a dashed line.';
-  const digest = 'A backup is named by the beginning of its SHA-256. The report of each drill has the whole digest.';
+  const digest = 'A snapshot is named by the beginning of its SHA-256. The report of each drill has the whole digest.';
   const warnings = page.warnings.map((warning) => [warning]);
   return withoutEmpty([
     { id: 'warnings', title: 'Warnings', blocks: [table('warnings', 'warnings', ['about the records'], [], warnings)] },

@@ -46,10 +46,10 @@ export function summarizePeriod(
   return {
     tiles: [
       plainTile(
-        'Quarters with a restore drill',
+        'Quarters drilled',
         drilled + gaps === 0 ? 'none' : `${drilled} of ${drilled + gaps}`,
         gaps > 0 ? false : null,
-        backups.length > 1 ? `over ${backups.length} backups` : '',
+        backups.length > 1 ? `with a restore, over ${backups.length} backups` : 'with a restore',
       ),
       passed('Restore drills passed', figures.restoreDrills, 'of your own backup'),
       passed('Rehearsals passed', figures.rehearsals, `${figures.scheduled} ran on a schedule`),
@@ -80,7 +80,7 @@ export function listShortfalls({ quarters, drill, rehearsal }: HistoryBackup): s
   const when = drill.isDue ? 'now' : `on ${drill.dueOn}`;
   return [
     gaps.length === 0 ? [] : `${showList(gaps)} ended without a restore drill that passed.`,
-    drill.passedAt === null ? `No restore drill counts for it yet. One is due ${when}.` : [],
+    drill.passedAt === null ? `No restore drill has proven it yet. One is due ${when}.` : [],
     drill.passedAt !== null && drill.isDue ? 'A restore drill is due now.' : [],
     rehearsal.isDue ? 'A rehearsal is due now.' : [],
   ].flat();

@@ -107,6 +107,7 @@ figure{background:var(--paper);border:1px solid var(--rule);border-radius:10px;p
 .bound{stroke:var(--ink);stroke-dasharray:5 4}
 .history section{padding-top:30px}.history figure+.list{margin-top:14px}.history .how{max-width:none}
 .history td:first-child,.history td:first-child small,.history .num small{white-space:nowrap}.history .warnings-table td{white-space:normal}
+.history :is(.backups-table,.coverage-table) :is(td:first-child,td:first-child small){white-space:normal;overflow-wrap:anywhere}
 .drills-table td:nth-child(3),.failures-table td:nth-child(3){width:60%}.drills-table td:nth-child(4){min-width:7rem}
 table{width:100%;border-collapse:collapse;font-size:.92rem;line-height:1.42}
 th{text-align:left;font-size:.86em;font-weight:500;color:var(--soft);border-bottom:1px solid var(--rule)}

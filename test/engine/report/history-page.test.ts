@@ -20,7 +20,11 @@ const judge = (records: DrillRecord[], period?: string, more: object = {}) =>
   );
 const pageOf = (records: DrillRecord[], period?: string, warnings: string[] = []) =>
   pageOfHistory(records.map(withProof), judge(records, period, { warnings }), {
-    ...{ period: parsePeriod(period, now), now, sources: ['here'], warnings, tool: '1' },
+    period: parsePeriod(period, now),
+    now,
+    sources: ['here'],
+    warnings,
+    tool: '1',
   });
 const proofOn = (day: string, problem?: string) => scheduledProof(`${day}T03:00:00.000Z`, 1, problem);
 const restoreOn = (day: string, verdict: DrillRecord['verdict'] = 'pass') =>

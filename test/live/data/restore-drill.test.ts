@@ -44,6 +44,14 @@ describe('live: a restore drill on this machine', function () {
   after(() => trio?.end());
   afterEach(() => assert.deepEqual(fs.readdirSync(at('scratch')), []));
 
+  it('is what the history of a new repository asks for, and makes its page good', () => {
+    const history = ['drill', 'history', '--repo', at('repo'), '--history', at('drills'), '--due'];
+    const { data, next } = tool([...history, '--scenario', 'restore'], 10);
+    assert.equal(data.backups[0].stamp, 'INCOMPLETE');
+    tool(next[0]!.split(' ').slice(1));
+    assert.equal(tool([...history, '--max-age', '8d']).data.backups[0].stamp, 'ON TRACK');
+  });
+
   it('restores the newest state, checks the copy and not production, and writes the report', async () => {
     const write = `${path.dirname(ETCD)}/etcdctl put app/by-a-check 1`;
     const record = drill(0, '--check', has('app/4'), '--check', write, '--rto', '10m', '--output', at('q1'));
@@ -122,5 +130,6 @@ describe('live: a restore drill on this machine', function () {
     const { verdict, problem } = drill(3, '--check', has('app/0'));
     assert.equal(verdict, 'fail');
     assert.match(problem ?? '', /the backup is intact: recent\//);
+    assert.equal(fs.readdirSync(at('repo/history/damage')).length, 1);
   });
 });

@@ -9,7 +9,7 @@ import { describeSnapshot, describeState } from '../../report/backup-words.ts';
 import { listFacts } from '../../report/parts.ts';
 import { describeObjectives } from '../../report/words.ts';
 import * as attempts from '../repository/attempts/attempt.ts';
-import type { Attempt, Content } from '../repository/attempts/attempt.ts';
+import { type Attempt, type Content, DRILL_RESULT } from '../repository/attempts/attempt.ts';
 import { findTypedRepository } from './old-records.ts';
 import { findRepository } from './page.ts';
 import { describePlace } from './restore-facts.ts';
@@ -27,6 +27,10 @@ const NOT_KEPT =
   'servers, and no list of what was left untested.';
 /** A backup has no clients, elections or commands of its own. */
 const UNMEASURED = { electionMs: null, failureRatePercent: null, replicaLag: null, steps: [], decision: [] };
+const NO_TRAFFIC = { lanes: [], bucketMs: 1000, writes: [], ticks: [], brackets: [] };
+/** Only a drill has a drill file, and what that sets. */
+const NO_FILE = { seed: '', service: null, environment: null, drillFile: '', artefacts: [] };
+const NO_GOALS = { objectives: [], followUps: [], controls: [] };
 
 /** What an attempt is of. */
 export interface Subject {
@@ -112,18 +116,17 @@ function describeRun(attempt: Attempt, verdict: DrillRecord['verdict'], problem:
     durationMs: attempt.outcome === 'killed' ? 0 : Math.max(0, attempts.endOf(attempt) - startMs),
     title: `A backup is restored ${attempt.kind === 'drill' ? 'onto spare servers' : 'and served by a real server'}`,
     nodes: place?.names.length || 1,
-    ...{ seed: '', service: null, environment: null, drillFile: '' },
-    ...{ objectives: [], followUps: [], artefacts: [], controls: [] },
+    ...NO_FILE,
+    ...NO_GOALS,
   };
 }
 
 function describeDrill(drill: Content['drill']): Partial<DrillRecord> {
   if (drill === undefined) return {};
-  const { title, seed, nodes, service, environment, startedAt, durationMs, rtoMs, rpoMs, objectives, controls } = drill;
-  const { hosts, events, drillFile, followUps = [] } = drill;
+  const { hosts, events, drillFile, followUps = [], ...rest } = drill;
   return {
-    ...{ title, seed, nodes, service, environment, startedAt, durationMs, rtoMs, objectives, controls, followUps },
-    ...(rpoMs !== undefined && { rpoMs }),
+    ...DRILL_RESULT.parse(rest),
+    followUps,
     ...(hosts.length > 0 && { hosts: hosts.map((host) => ({ ...host, found: host.found ?? null })) }),
     ...(events.length > 0 && { events: events.map((event) => ({ ...event, detail: event.detail ?? '' })) }),
     ...(drillFile !== undefined && {
@@ -145,7 +148,7 @@ function describeCourse({ kind, content }: Attempt, run: Pick<DrillRecord, 'star
       fromMs: 0,
       toMs: run.durationMs,
       phases: phases.map(({ name, ok, atMs, durationMs }) => ({ name, ok, fromMs: atMs, toMs: atMs + durationMs })),
-      ...{ lanes: [], bucketMs: 1000, writes: [], ticks: [], brackets: [] },
+      ...NO_TRAFFIC,
     },
   };
 }
@@ -199,6 +202,7 @@ function writeStatement({ kind, content }: Attempt, subject: Subject, judged: Ju
       isProven
         ? `${content?.detail ?? 'it has passed, and its record cannot be read'}${checked}`
         : `it is not proven that the cluster can be restored: ${problem}`,
+      [content?.server ?? []].flat(),
     ),
     content?.notTested?.join(' ') ?? NOT_KEPT,
     rtoMs === null ? 'No recovery time was measured.' : `The recovery took ${showDuration(rtoMs)}.${loss} ${held}`,

@@ -35,11 +35,15 @@ export function pageOfHistory(
   request: HistoryRequest,
 ): HistoryPage {
   const { period, now, sources, warnings, tool } = request;
-  const { stamp, backups, failures, otherQuarters } = judged;
   const runs = select(selectPast(records, now), period);
   const rehearsals = runs.filter(isRehearsal);
   const content = {
-    ...{ stamp, period, warnings, backups, failures, otherQuarters },
+    stamp: judged.stamp,
+    period,
+    warnings,
+    backups: judged.backups,
+    failures: judged.failures,
+    otherQuarters: judged.otherQuarters,
     drills: runs.filter(isDrill).map(describeDrill),
     months: runs.every(isDrill)
       ? []

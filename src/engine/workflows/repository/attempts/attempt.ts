@@ -44,22 +44,25 @@ const unstored = <T = string>() =>
     .optional()
     .transform(() => undefined);
 
+/** The fields that the result of a drill takes as they are. */
+export const DRILL_RESULT = drillRecordSchema.pick({
+  verdict: true,
+  title: true,
+  seed: true,
+  nodes: true,
+  service: true,
+  environment: true,
+  startedAt: true,
+  durationMs: true,
+  rtoMs: true,
+  rpoMs: true,
+  objectives: true,
+  controls: true,
+});
+
 /** What only a restore drill has. */
 const DRILL = z.object({
-  ...drillRecordSchema.pick({
-    verdict: true,
-    title: true,
-    seed: true,
-    nodes: true,
-    service: true,
-    environment: true,
-    startedAt: true,
-    durationMs: true,
-    rtoMs: true,
-    rpoMs: true,
-    objectives: true,
-    controls: true,
-  }).shape,
+  ...DRILL_RESULT.shape,
   label: z.string().nullable(),
   ...restoreSchema.pick({ point: true, keys: true }).shape,
   sha256: z.string().nullable(),

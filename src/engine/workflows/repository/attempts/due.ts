@@ -58,7 +58,10 @@ export function judgeDuties(
       change && `the ${passed?.kind} that began at ${showTime(passed?.atMs ?? 0)} does not count, because ${change}`;
     return { passedMs, dueMs, isDue: dueMs === null || nowMs > dueMs, lapse };
   };
-  const drills = decided.filter(({ kind }) => kind === 'drill');
+  // A drill of an earlier cluster's timeline must not hide the last one of the present cluster.
+  const isAside = (proof: Proof): boolean =>
+    proof.mode === 'point' && proof.basis !== undefined && basis != null && !isSameCluster(proof.basis, basis);
+  const drills = decided.filter((proof) => proof.kind === 'drill' && !isAside(proof));
   return {
     rehearsal: judge(decided.filter(judgesNewestState), rehearsalMs, null, findChange),
     drill: judge(drills, drillMs, firstBackupMs + drillMs, findOtherCluster),

@@ -72,7 +72,7 @@ export class RepositoryRehearsal {
 
   async failWith(error: unknown): Promise<Attempt> {
     const isFault = error instanceof CheckFailedError || (error instanceof RefusedError && FAULTS.includes(error.rule));
-    const ending = { ...toEnding(error), ...(await this.describeBackup(undefined)) };
+    const ending = { ...toEnding(error), notTested: [asSentence(LEFT_OUT)], ...(await this.describeBackup(undefined)) };
     if (!this.isLost) return this.recorder.end(isFault ? { ...ending, outcome: 'failed' } : ending);
     const detail = error instanceof CorruptDataError ? `${error.file} ${error.problem}` : this.loss;
     return this.recorder.end({ ...ending, outcome: 'damaged', detail });
