@@ -121,6 +121,16 @@ export const RESTORING = {
         'Give `--binary` the program itself, not a script.',
       overrideNote: 'only on a machine without a network',
     },
+    'no-copy': {
+      cause:
+        'No server can be started on a copy of the backup, for example because its program is missing or the data ' +
+        'needs a key service.',
+      remedy: 'Name the program with `--binary`, or name servers that have it with `--host` or `--statefulset`.',
+    },
+    'copy-sealed': {
+      cause: 'The copy of a Vault got no unseal keys, too few, or those of other data.',
+      remedy: 'Give an `--unseal-command` with the keys that were valid when the backup was taken.',
+    },
     'no-restore': {
       cause: 'This tool cannot make a data directory from a snapshot of this format.',
       remedy: "Start an empty server and use the product's own restore command.",

@@ -1,3 +1,4 @@
+import type { RuleId } from '../../errors.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { KeySource } from '../../model/keyring.ts';
 import type { SnapshotFileReport, SnapshotNeed } from '../../model/snapshot-file.ts';
@@ -81,7 +82,15 @@ export interface RunningCopy {
 }
 
 /** The rehearsal cannot go any further, for a reason that says nothing against the data. */
-export class UnprovenError extends Error {}
+export class UnprovenError extends Error {
+  /** @param rule Refuses a command that needs the copy to serve. */
+  constructor(
+    message: string,
+    readonly rule: Extract<RuleId, 'no-copy' | 'copy-sealed' | 'not-isolated'> = 'no-copy',
+  ) {
+    super(message);
+  }
+}
 
 /** The server is still sealed after the operator's command. The keys, the command or the data may be at fault. */
 export class KeysRejectedError extends UnprovenError {}
@@ -97,8 +106,10 @@ export interface RestoredCopy extends ServerCopy {
 export interface BackupRules {
   /** The peer address of the restored server. Nothing listens there, and a cluster of one never dials itself. */
   readonly address: string;
-  /** Runs before the server starts, and may change the copy. `limits` say what the rehearsal will leave untested. */
-  prepare(copy: RestoredCopy): Promise<{ readonly checks: CheckLine[]; readonly limits: string[] }>;
+  /** Runs before the server starts, and may change the copy. Returns what the rehearsal will leave untested. */
+  prepare(copy: RestoredCopy): Promise<string[]>;
+  /** Compares the files before the server starts, for a state that cannot be compared afterwards. */
+  checkFiles?(copy: RestoredCopy): Promise<CheckLine[]>;
   /** Runs before anything is written to the server. */
   checkState(copy: RestoredCopy, running: RunningCopy, options: CallOptions): Promise<CheckLine[]>;
 }

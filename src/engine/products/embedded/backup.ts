@@ -5,7 +5,7 @@ const NOT_COMPARED = "The service's state was loaded, but not compared. Query it
 
 export const backupRules: BackupRules = {
   address: UNUSED_ADDRESS,
-  prepare: async ({ machineModule }) => ({ checks: [], limits: machineModule === undefined ? [] : [NOT_COMPARED] }),
+  prepare: async ({ machineModule }) => (machineModule === undefined ? [] : [NOT_COMPARED]),
 
   async checkState({ snapshot, machineModule }, { cluster }, options) {
     const [state] = (await cluster.stateHashes?.(null, options)) ?? [];

@@ -29,7 +29,7 @@ export const backupRules: BackupRules = {
       limits.push(`The database has ${showSize(bytes)}, so a restored etcd needs more than the default quota`);
     if (isKubernetes)
       limits.push('No API server read the data, and the revision was not bumped as it is in a real restore');
-    return { checks: [], limits };
+    return limits;
   },
 
   async checkState({ snapshot }, { cluster }, options) {

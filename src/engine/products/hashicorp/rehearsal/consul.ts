@@ -82,13 +82,10 @@ const COMPARED = new Map([
 
 export const backupRules: BackupRules = {
   address: UNUSED_ADDRESS,
-  prepare: async () => ({
-    checks: [],
-    limits: [
-      'The server ran without ACLs, the service mesh and other agents. The catalog, configuration entries, sessions ' +
-        'and locked keys were loaded, but not compared',
-    ],
-  }),
+  prepare: async () => [
+    'The server ran without ACLs, the service mesh and other agents. The catalog, configuration entries, sessions ' +
+      'and locked keys were loaded, but not compared',
+  ],
   checkState: async (copy, { server }, options) => [
     await compareRecords(copy, `${server.endpoints[0]}${APIS.consul.snapshot}`, COMPARED, options),
   ],

@@ -120,10 +120,7 @@ async function checkKeyring({ snapshot }: RestoredCopy, url: string, options: Ca
 
 export const backupRules: BackupRules = {
   address: UNUSED_ADDRESS,
-  prepare: async () => ({
-    checks: [],
-    limits: ['The server ran without ACLs, schedulers and clients, so no job was placed or run'],
-  }),
+  prepare: async () => ['The server ran without ACLs, schedulers and clients, so no job was placed or run'],
   async checkState(copy, { server }, options) {
     const [url = ''] = server.endpoints;
     const state = await compareRecords(copy, `${url}${APIS.nomad.snapshot}`, COMPARED, options);

@@ -140,6 +140,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
         if (!hasKeys)
           throw new UnprovenError(
             'it stayed sealed, so nothing was decrypted, read or written. To rehearse that too, add --unseal-command',
+            'copy-sealed',
           );
         refuseUnisolated(isolation, isConfined, copy.overrides ?? []);
         const { endpoints, tls } = await findWayIn([url], guard);
@@ -173,10 +174,12 @@ function refuseUnisolated({ kind }: Isolation, isConfined: boolean, overrides: r
       `it was not unsealed (${NOT_ISOLATED}): it could not be kept from the files of this machine, and could write to ` +
         'your real audit logs and sockets. Name the program itself with --binary, not a script that starts it, or use ' +
         `a machine without any network and --override ${NOT_ISOLATED}`,
+      NOT_ISOLATED,
     );
   throw new UnprovenError(
     `it was not unsealed (${NOT_ISOLATED}): without a network namespace, it could revoke leases and change passwords ` +
       `in your real systems. Use a Linux machine that allows one, or a machine without any network and --override ${NOT_ISOLATED}`,
+    NOT_ISOLATED,
   );
 }
 
@@ -188,7 +191,7 @@ async function giveKeys(copy: ServerCopy, server: StartedServer, env: VariableCh
   if (unsealCommand === undefined) {
     askToUnseal?.({ text: 'The copy is sealed. Type this in another terminal, once for each key:', command: byHand });
     if (await waitUntil(isOver, { timeoutMs })) return;
-    throw new UnprovenError('it was not unsealed in time, so nothing was decrypted, read or written');
+    throw new UnprovenError('it was not unsealed in time, so nothing was decrypted, read or written', 'copy-sealed');
   }
   const { code, timedOut } = await runShell(unsealCommand, { env: { ...env, RAFT_INSPECTOR_HOST: '' }, timeoutMs });
   if (await waitUntil(isOver, { timeoutMs: code === 0 ? STATUS_MS : 0 })) return;
@@ -196,8 +199,11 @@ async function giveKeys(copy: ServerCopy, server: StartedServer, env: VariableCh
   const { progress = 0, threshold = 0 } = (await readSealStatus(url)) ?? {};
   const ending = timedOut ? 'did not end in time' : `exited with ${code ?? 'a signal'}`;
   const sealed = `it is still sealed, with ${progress} of ${counted(threshold, 'key')}, after --unseal-command ${ending}`;
-  if (timedOut || progress > 0 || NOT_RUN.includes(code ?? 0)) throw new UnprovenError(sealed);
-  throw new KeysRejectedError(`${sealed}. The command has to give the keys of this data to the server at $VAULT_ADDR`);
+  if (timedOut || progress > 0 || NOT_RUN.includes(code ?? 0)) throw new UnprovenError(sealed, 'copy-sealed');
+  throw new KeysRejectedError(
+    `${sealed}. The command has to give the keys of this data to the server at $VAULT_ADDR`,
+    'copy-sealed',
+  );
 }
 
 function throwDataFailure(server: StartedServer): void {
@@ -308,8 +314,13 @@ function listWrittenKeys(directory: string, after: number): Set<string> {
 export const backupRules: BackupRules = {
   address: UNUSED_ADDRESS,
 
+  prepare: async () => [
+    'The server decrypts a secret only when it is read, so use --check to read one of yours. External plugins and ' +
+      'the systems behind secrets engines were not used',
+  ],
+
   /** Vault has no call that hashes its storage, and changes it as soon as it is unsealed. So the file is compared. */
-  async prepare(copy) {
+  async checkFiles(copy) {
     const [expected, found] = [new SetDigest(), new SetDigest()];
     const written = listWrittenKeys(copy.directory, copy.snapshot.index ?? 0);
     const isCompared = (key: Uint8Array): boolean => !written.has(Buffer.from(key).toString('latin1'));
@@ -329,15 +340,7 @@ export const backupRules: BackupRules = {
     const comparison = ok
       ? `byte for byte as in the snapshot, without the records of its active node${others}`
       : `which differ from the ${expected.count} of the snapshot`;
-    return {
-      checks: [
-        { name: 'state', ok, detail: `${counted(found.count, 'stored entry', 'stored entries')}, ${comparison}` },
-      ],
-      limits: [
-        'The server decrypts a secret only when it is read, so use --check to read one of yours. External plugins and ' +
-          'the systems behind secrets engines were not used',
-      ],
-    };
+    return [{ name: 'state', ok, detail: `${counted(found.count, 'stored entry', 'stored entries')}, ${comparison}` }];
   },
 
   checkState: async (copy, { server }, options) => [
