@@ -1,8 +1,12 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { withContainedCopy } from '../../src/engine/operations/rehearse/contained-copy.ts';
-import { ensureBuilt } from '../helpers/cli.ts';
+import { BIN, ensureBuilt, runJson } from '../helpers/cli.ts';
+import { etcdMissing, LoneEtcd } from '../helpers/etcd-server.ts';
+import { shellQuote } from '../../src/engine/model/shell-quote.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { startLone } from '../helpers/lone-server.ts';
@@ -43,6 +47,26 @@ function useBackup(product, fill) {
   return options;
 }
 
+/** Starts `snapshot rehearse --shell` in the directory of the backup. @param wrap Changes the command line. */
+function startShell({ file, binary, scratch }, flags = [], env = {}, wrap = (words) => words) {
+  const home = path.dirname(scratch);
+  const given = [file ?? [], '--scratch', scratch, binary ? ['--binary', binary] : [], flags].flat();
+  const [program, ...args] = wrap([process.execPath, BIN, 'snapshot', 'rehearse', '--shell', ...given]);
+  const child = spawn(program, args, { cwd: home, env: { ...process.env, HOME: home, SHELL: '/bin/bash', ...env } });
+  const shell = { child, stdout: '', stderr: '', type: (text) => child.stdin.write(text) };
+  for (const name of ['stdout', 'stderr']) child[name].on('data', (chunk) => (shell[name] += chunk));
+  shell.ended = once(child, 'exit').then(([code]) => ({ ...shell, code }));
+  shell.sees = (pattern) => until(`${pattern}`, () => pattern.test(shell.stdout), 60_000);
+  return shell;
+}
+
+async function runShell(options, input, flags, env) {
+  const shell = startShell(options, flags, env);
+  shell.child.stdin.end(input);
+  const [code] = await once(shell.child, 'close');
+  return { ...shell, code };
+}
+
 describe('live: a contained copy of Vault', function () {
   this.timeout(240_000);
   let key, token;
@@ -69,6 +93,19 @@ describe('live: a contained copy of Vault', function () {
     };
     await assert.rejects(withContainedCopy(unsealed(), work), (error) => assert.equal(error, failure) ?? true);
     await assert.rejects(fetch(`${url}/v1/sys/health`));
+  });
+
+  it("gives a shell the copy's address and token, in place of those of production", async () => {
+    fs.writeFileSync(`${options.file}.token`, token);
+    const flags = ['--unseal-command', unsealed().unsealCommand, '--token-file', `${options.file}.token`];
+    const env = { VAULT_ADDR: 'http://127.0.0.1:1', VAULT_TOKEN: 'of production' };
+    const { code, stdout, stderr } = await runShell(
+      options,
+      `${options.binary} read -field=value kv/canary`,
+      flags,
+      env,
+    );
+    assert.deepEqual([code, stdout], [0, 'swordfish'], stderr);
   });
 
   it('is refused without keys, with wrong keys, and without its program', async () => {
@@ -98,5 +135,91 @@ describe('live: a contained copy of Nomad', function () {
       assert.deepEqual([TaskGroups, JobModifyIndex], [job.TaskGroups, job.JobModifyIndex]);
       assert.deepEqual((await read(connection, 'agent/schedulers')).Schedulers ?? [], []);
     });
+  });
+});
+
+describe('live: a shell on a copy of Consul', function () {
+  this.timeout(240_000);
+  const options = useBackup('consul', async ({ url }) => {
+    await until('a leader', () => call(url, 'kv/a', '', 'swordfish').then(() => true), 90_000);
+    return call(url, 'snapshot', '');
+  });
+  const GET = 'curl -s "$CONSUL_HTTP_ADDR/v1/kv/a?raw"\n';
+
+  for (const program of ['/bin/bash', '/bin/sh'])
+    it(`survives Ctrl-C in a terminal, and keeps the startup files of ${program} out`, async () => {
+      const startup = path.join(path.dirname(options.scratch), '.bashrc');
+      fs.writeFileSync(startup, 'export CONSUL_HTTP_ADDR=127.0.0.1:1\n');
+      const inTerminal = (words) => ['script', '-qec', `exec ${words.map(shellQuote).join(' ')}`, '/dev/null'];
+      const shell = startShell(options, [], { SHELL: program, ENV: startup }, inTerminal);
+      await shell.sees(/\(copy\) \$ /);
+      assert.match(shell.stdout, /reach a copy, and not your cluster[^]*Type exit/);
+      // Without job control, the tool gets the signal too.
+      shell.type('set +m; echo sleep$((1))ng; sleep 100\n');
+      await shell.sees(/sleep1ng/);
+      shell.type('\u0003');
+      await shell.sees(/\^C/);
+      shell.type(`${GET}false\nexit\n`);
+      const { code, stdout } = await shell.ended;
+      assert.equal(code, 0, stdout);
+      assert.match(stdout, /"swordfish"/);
+    });
+
+  for (const isIsolated of [true, false])
+    it(`leaves no server and no file after a kill, ${isIsolated ? 'with' : 'without'} a namespace`, async () => {
+      const bin = fs.mkdtempSync(path.join(path.dirname(options.scratch), 'bin-'));
+      if (!isIsolated) fs.writeFileSync(`${bin}/unshare`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+      const shell = startShell(options, [], { PATH: `${bin}:${process.env.PATH}` });
+      shell.type(GET);
+      await shell.sees(/swordfish/);
+      const readCommand = (pid) => fs.promises.readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
+      const runs = async () =>
+        (await Promise.all(fs.readdirSync('/proc').map(readCommand))).some((line) =>
+          line.includes(`-data-dir\0${options.scratch}`),
+        );
+      assert.ok(await runs());
+      shell.child.kill('SIGKILL');
+      shell.child.stdin.end();
+      await until('the end', async () => !(await runs()) && fs.readdirSync(options.scratch).length === 0);
+    });
+
+  it('keeps its output apart from JSON, and exits with 3 if its commands fail', async () => {
+    const { code, stdout, stderr } = await runShell(options, `${GET}exit 7`, ['--json']);
+    assert.deepEqual([code, JSON.parse(stdout).data.shellExit], [3, 7]);
+    assert.match(stderr, /swordfish/);
+  });
+});
+
+describe('live: a shell on a copy from a repository of etcd', function () {
+  this.timeout(240_000);
+
+  it('serves an earlier state beyond --timeout, and records nothing', async function () {
+    skipWithout(this, etcdMissing() ?? isolationMissing());
+    ensureBuilt();
+    const root = temporaryDirectory('raft-inspector-contained-');
+    const scratch = fs.mkdtempSync(path.join(root, 'scratch-'));
+    const lone = await LoneEtcd.start(path.join(root, 'etcd'), { name: 'm1' });
+    const repo = ['--repo', path.join(root, 'repo')];
+    try {
+      const save = () => runJson(['snapshot', 'save', '--endpoint', lone.clientUrl, ...repo], { members: 'own' });
+      await lone.put('a', 'swordfish');
+      assert.equal(save().code, 0);
+      await lone.put('a', 'overwritten');
+      assert.equal(save().code, 0);
+      const [first] = runJson(['snapshot', 'list', ...repo]).envelope.data.snapshots.toSorted(
+        (a, b) => a.index - b.index,
+      );
+      const list = () => fs.readdirSync(root, { recursive: true }).filter((name) => !name.startsWith('etcd'));
+      const before = list();
+      const get = 'ETCDCTL_API=3 etcdctl get a --print-value-only';
+      const flags = [...repo, '--until', String(first.index), '--timeout', '4s'];
+      const early = await runShell({ scratch }, `sleep 10; ${get}`, flags, { ETCDCTL_ENDPOINTS: lone.clientUrl });
+      assert.deepEqual([early.code, early.stdout], [0, 'swordfish\n'], early.stderr);
+      assert.equal((await runShell({ scratch }, get, repo)).stdout, 'overwritten\n');
+      assert.deepEqual(list(), before);
+    } finally {
+      await lone.stop();
+      fs.rmSync(root, { recursive: true, force: true });
+    }
   });
 });

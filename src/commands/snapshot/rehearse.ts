@@ -1,6 +1,8 @@
 import { once } from 'node:events';
 import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
+import { copyHostFlags, CopyHostsOpener } from '../../cli/data/copy-hosts.ts';
+import type { CopyShellData } from '../../cli/data/copy-shell.ts';
 import { checkFlag, givenFlags, REPEATABLE, textFlag, type Values } from '../../cli/flags/common.ts';
 import { keysFrom } from '../../cli/flags/encryption.ts';
 import { hiddenCommand } from '../../cli/flags/join.ts';
@@ -39,7 +41,7 @@ interface Rehearsed {
 /** After Ctrl-C or the time limit, the repository gets this long to take the record of that. */
 const RECORD_MS = 2000;
 
-export default class SnapshotRehearse extends BaseCommand<SnapshotRehearseData> {
+export default class SnapshotRehearse extends BaseCommand<SnapshotRehearseData | CopyShellData> {
   static override summary = 'Test a backup by starting a real server on a restored copy';
   static override description = `Restores the snapshot into a temporary directory, starts the product's own server
 there, compares its state with the snapshot, and writes to it. The server is cut off from other machines, and everything
@@ -51,6 +53,10 @@ are added to the repository's history, if you have write access. --before, --unt
 which then does not count as a proof of the newest one. A --check that fails there stays failed until the same check
 passes, or until you give it up with --retire-check.
 
+With --shell, it opens your shell with the product's client pointed at the copy, and tests and records nothing. Commands
+may also come from standard input. If this machine cannot isolate the copy or lacks the server's program, the copy runs
+beside one of the servers that --host, --statefulset or --container name.
+
 etcd, Consul and Nomad need no credentials. Vault needs its unseal keys and a token. Without them, the rehearsal shows
 only that Vault opens the restored storage. No key is stored.
 
@@ -60,15 +66,20 @@ because the server program is not installed or Vault stayed sealed.`;
     'backup.db',
     '--repo s3://backups/etcd --identity key.txt',
     '--repo s3://backups/etcd --before 2026-03-14T09:30:00Z',
+    '--shell --repo s3://backups/vault --unseal-command ./unseal.sh --host vault-2',
     "vault.snap --unseal-command ./unseal.sh --check 'vault kv get kv/canary'",
     'backup.db --binary /opt/etcd-3.5.16/etcd --scratch /mnt/big --label prod',
   ];
-  static override commonFlags = ['repo', 'identity', 'binary', 'unseal-command', 'check'];
+  static override commonFlags = ['repo', 'identity', 'binary', 'unseal-command', 'check', 'shell'];
   static override args = {
     snapshot: Args.string({ description: 'Snapshot file: path or [user@]host:path' }),
   };
   static override flags = {
     check: checkFlag("Your own check, with the product's client pointed at the copy"),
+    shell: Flags.boolean({
+      summary: 'Open a shell on the copy, in place of the test',
+      exclusive: ['check', 'retire-check', 'label'],
+    }),
     'retire-check': Flags.string({
       ...REPEATABLE,
       helpValue: '<id>',
@@ -81,13 +92,17 @@ because the server program is not installed or Vault stayed sealed.`;
     until: { ...targetFlags.until, dependsOn: ['repo'] },
     before: { ...targetFlags.before, dependsOn: ['repo'] },
     ...rehearsalFlags,
+    ...copyHostFlags,
   };
 
+  protected override readonly stepwiseFlag = 'shell';
+  private readonly hosts = new CopyHostsOpener();
+  private isInShell = false;
   private endedBy: InspectorError | null = null;
   private isRecording = false;
   private readonly endedEarly = new AbortController();
 
-  protected async execute(): Promise<Answer<SnapshotRehearseData>> {
+  protected async execute(): Promise<Answer<SnapshotRehearseData | CopyShellData>> {
     const { args, flags } = await this.parse(SnapshotRehearse);
     const overrides = [...this.checkOverrides(OVERRIDES['snapshot rehearse'])];
     const { snapshot: given } = args;
@@ -97,6 +112,7 @@ because the server program is not installed or Vault stayed sealed.`;
     if (!/^[\w.-]{1,64}$/.test(label))
       throw new UsageError('--label is not a valid name', 'Use up to 64 letters, digits, dots and hyphens');
     const prepared = this.readOptions(flags, overrides);
+    if (flags.shell) return this.openShell(given, flags, prepared.options);
     const past = readHistory(flags.history);
     makeDirectory(flags.history, '--history');
     const isLocal = given !== undefined && parseHostPath(given) === null;
@@ -149,10 +165,34 @@ because the server program is not installed or Vault stayed sealed.`;
     const run = { root: this.config.root, timeoutMs: this.globals.timeout, clearProgress: () => this.clearProgress() };
     const shared = { ...keysFrom(flags), overrides, progress };
     return {
-      options: { ...rehearsalOptions(flags, run), ...shared, checks: flags.check },
+      options: { ...rehearsalOptions(flags, run), ...shared, checks: flags.check, hosts: this.hosts.from(flags) },
       fetch: { ...replayOptions(flags), ...shared, identity, timeline },
       retired: flags['retire-check'],
     };
+  }
+
+  private async openShell(
+    given: string | undefined,
+    flags: FlagValues,
+    options: Omit<SnapshotRehearsalOptions, 'file'>,
+  ) {
+    const { openCopyShell } = await import('../../cli/data/copy-shell.ts');
+    const findings: Finding[] = [];
+    const onStart = (): void => {
+      this.clearProgress();
+      this.isInShell = true;
+    };
+    if (given !== undefined)
+      return withLocalCopies([given], ([file]) => openCopyShell({ ...options, file }, findings, onStart));
+    const openReplay = async () => {
+      const { overrides = [] } = options;
+      const replay = await (
+        await import('../../cli/data/replay.ts')
+      ).planFromFlags(undefined, flags, { progress: this.progress, overrides });
+      findings.push(...(replay?.findings ?? []));
+      return replay;
+    };
+    return openCopyShell({ ...options, file: flags.repo ?? '', openReplay }, findings, onStart);
   }
 
   private async rehearseFile(given: string, options: Omit<SnapshotRehearsalOptions, 'file'>): Promise<Rehearsed> {
@@ -194,12 +234,18 @@ because the server program is not installed or Vault stayed sealed.`;
     }
   }
 
+  override run(): Promise<void> {
+    return super.run().finally(() => this.hosts.close());
+  }
+
   protected override earlyError(reason: EarlyEnd): InspectorError {
     return (this.endedBy ??= super.earlyError(reason));
   }
 
   /** The rehearsal of a repository ends by itself, so that it can record why. */
   protected override endEarly(reason: EarlyEnd): void {
+    // That Ctrl-C is meant for a command in the shell.
+    if (this.isInShell && reason === 'interrupt') return;
     if (!this.isRecording || this.endedBy !== null) return super.endEarly(reason);
     this.endedEarly.abort(this.earlyError(reason));
     setTimeout(() => super.endEarly(reason), RECORD_MS).unref();

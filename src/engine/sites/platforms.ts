@@ -1,4 +1,5 @@
 // The registry of platforms. A workflow finds and changes a server through these functions, whatever it runs on.
+import type { FindCopyPlace } from './copy/place.ts';
 import type { Cut } from './cut/cut.ts';
 import type { Host } from './host.ts';
 import type { Transport } from './transport.ts';
@@ -34,6 +35,7 @@ export interface Platform extends Transport {
   readonly undoSettingsChange: (server: HostServer, changeId: string) => Promise<string[]>;
   /** Loads the way in which a restore drill cuts its servers off. */
   readonly loadCut: () => Promise<Cut>;
+  readonly findCopyPlace: FindCopyPlace;
 }
 
 /** For a machine whose shell outlives the server, and which keeps the settings in files: units, static pods and scripts. */
@@ -42,6 +44,7 @@ export const SERVERS_ON_LINUX: Omit<Platform, keyof Transport> = {
   changeSettings: settingsFiles.changeSettings,
   undoSettingsChange: settingsFiles.undoSettingsChange,
   loadCut: async () => (await import('./cut/host-cut.ts')).HOST_CUT,
+  findCopyPlace: async (...given) => (await import('./copy/on-host.ts')).findPlaceOnHost(...given),
 };
 
 const BUILT_IN: Record<keyof typeof BUILT_IN_TRANSPORTS, Platform> = {
@@ -55,12 +58,14 @@ const BUILT_IN: Record<keyof typeof BUILT_IN_TRANSPORTS, Platform> = {
     ...SERVERS_ON_LINUX,
     findServer: findServerInPod,
     loadCut: async () => (await import('./kubernetes/cut.ts')).POD_CUT,
+    findCopyPlace: async ({ host }) => ({ why: `${host.name} is a pod` }),
   },
   containers: {
     ...BUILT_IN_TRANSPORTS.containers,
     ...SERVERS_ON_LINUX,
     findServer: findServerInContainer,
     loadCut: async () => (await import('./containers/cut.ts')).CONTAINER_CUT,
+    findCopyPlace: async ({ host }) => ({ why: `${host.name} is a container` }),
   },
 };
 
@@ -88,6 +93,8 @@ export const findServer: Platform['findServer'] = (host, hints) => platformOf(ho
 export function loadCut(servers: readonly HostServer[]): Promise<Cut> {
   return platformOf((servers[0] as HostServer).host).loadCut();
 }
+
+export const findCopyPlace: FindCopyPlace = (server, needs) => platformOf(server.host).findCopyPlace(server, needs);
 
 export const changeSettings: Platform['changeSettings'] = async (server, changeId, changes) => {
   if (!server.host.abilities.changesSettings) throw settingsFiles.fixedSettingsError(server, changes);

@@ -36,15 +36,25 @@ export interface FoundProgram {
   readonly version: string;
 }
 
+/** A program on another machine, and what it has printed there for `--version`. */
+export interface AskedProgram {
+  readonly binary: string;
+  readonly printed: string;
+}
+
 /** Asks a program for its version, which is the first group of `pattern`. Returns null if it does not report one. */
 export async function findProgram(
-  binary: string,
+  program: string | AskedProgram,
   args: readonly string[],
   pattern: RegExp,
   env: NodeJS.ProcessEnv,
 ): Promise<FoundProgram | null> {
-  const { stdout } = await run(binary, args, { timeoutMs: VERSION_MS, maxBytes: 64 * 1024, env });
-  const version = pattern.exec(stdout)?.[1];
+  const ask = async (binary: string): Promise<AskedProgram> => {
+    const { stdout } = await run(binary, args, { timeoutMs: VERSION_MS, maxBytes: 64 * 1024, env });
+    return { binary, printed: stdout };
+  };
+  const { binary, printed } = typeof program === 'string' ? await ask(program) : program;
+  const version = pattern.exec(printed)?.[1];
   return version === undefined ? null : { binary, version };
 }
 
@@ -99,8 +109,16 @@ export interface Guard {
   readonly launch: Launch;
 }
 
+/** The part of a child process that a server on another machine has too. */
+export interface ServerProcess extends Pick<
+  ChildProcess,
+  'pid' | 'exitCode' | 'signalCode' | 'stdout' | 'stderr' | 'kill'
+> {
+  once(event: 'exit' | 'error', listener: (error: Error) => void): unknown;
+}
+
 /** The servers that this process started and that are still running. None of them may outlive it. */
-const running = new Set<ChildProcess>();
+const running = new Set<ServerProcess>();
 
 function killRunning(): void {
   for (const child of running) child.kill('SIGKILL');
@@ -113,7 +131,7 @@ export class ChildServer {
   private failure: Error | null = null;
 
   constructor(
-    private readonly child: ChildProcess,
+    private readonly child: ServerProcess,
     private readonly name: string,
   ) {
     running.add(child);
@@ -201,7 +219,7 @@ export class ChildServer {
     clearTimeout(timer);
   }
 
-  private lastLines(): string {
+  lastLines(): string {
     return this.outputTail().trim().split('\n').slice(-3).join(' | ').slice(-1000) || 'it printed nothing';
   }
 }

@@ -53,6 +53,13 @@ export interface ServerDriver {
   prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable>;
   /** Absent if a recovery cannot be rehearsed on the host of its data. */
   readonly onHost?: HostRehearsalRules;
+  /** Absent if the server of a restored copy can run only on this machine. */
+  readonly elsewhere?: {
+    /** The names that its program may have. */
+    readonly programs: readonly string[];
+    /** The memory that it takes for each byte of its state. */
+    readonly memoryPerByte: number;
+  };
   /** Loads the checks that compare a restored server with its snapshot. */
   loadBackupRules(): Promise<BackupRules>;
   /** Resolves to null if the program is not installed. Null if drills do not start servers through this driver. */

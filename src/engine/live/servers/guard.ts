@@ -1,6 +1,7 @@
 // Without a network namespace, every user of this machine can connect to the ports of a server. A server on a copy of
 // production data therefore demands a certificate that is made for this one run. The tool and the operator's checks reach
 // it at private ports, which show that certificate for them.
+import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
@@ -14,6 +15,7 @@ import { UnprovenError } from './rehearsal.ts';
 
 const HTTP2_PREFACE = 'PRI';
 const PROBE_MS = 30_000;
+const TETHER = '{ read -r _ <&3 || kill -9 $$; } >/dev/null 2>&1 & exec "$@" 3<&-';
 
 /** Makes the certificates of a server at 127.0.0.1 and of its client, as PEM. */
 export type Issuer = () => Promise<Readonly<Record<'server' | 'client', Pems>>>;
@@ -31,7 +33,7 @@ export async function makeGuard(scratch: string, issue: Issuer = issueOne): Prom
   const launch: Launch = async (name, file, args, { env, ports }) => {
     const targets = ports.map((_, at) => ({ host: '127.0.0.1', port: behind[at] ?? 0 }));
     const listeners = await listenAt(ports, (socket, at) => carry(socket, { ...targets[at], ...toOptions(client) }));
-    const child = ChildServer.start(name, file, args, { env: withDeadProxy(env) });
+    const child = startTethered(name, [file, ...args], withDeadProxy(env));
     void child.exited.then(() => listeners.close());
     const ready = child.ready.bind(child);
     child.ready = async (isServing, timeoutMs) => {
@@ -45,6 +47,18 @@ export async function makeGuard(scratch: string, issue: Issuer = issueOne): Prom
     return child;
   };
   return { ports: behind, files: writePems(scratch, server), client, launch };
+}
+
+/** The server does not get the Ctrl-C of a terminal, and is killed even if this process is. */
+function startTethered(name: string, command: readonly string[], env: NodeJS.ProcessEnv): ChildServer {
+  const child = spawn('/bin/sh', ['-c', TETHER, 'sh', ...command], {
+    env,
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+  });
+  const tether = (child.stdio[3] as net.Socket).on('error', () => undefined);
+  child.once('exit', () => tether.end('\n'));
+  return new ChildServer(child, name);
 }
 
 function writePems(parent: string, { ca, certificate, key }: Pems): Pems {

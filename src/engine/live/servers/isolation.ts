@@ -3,13 +3,12 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { isSea } from 'node:sea';
-import type { Isolation } from '../../model/verify-report.ts';
 import { orElse } from '../../system/or-else.ts';
 import { run } from '../../system/process.ts';
 import { listTree } from '../../system/tree.ts';
-import { ChildServer, type Guard, type Launch, withDeadProxy } from './child-server.ts';
+import { ChildServer, type Launch, withDeadProxy } from './child-server.ts';
 import { type Issuer, listenAt, makeGuard } from './guard.ts';
-import { UnprovenError } from './rehearsal.ts';
+import { type Isolator, UnprovenError } from './rehearsal.ts';
 import { RELAY, RELAY_ENTRY } from './relay.ts';
 
 const PROBE_MS = 30_000;
@@ -28,16 +27,6 @@ if [ -n "$RAFT_INSPECTOR_RELAY" ]; then NODE_OPTIONS= "$RAFT_INSPECTOR_NODE" "$R
 unset RAFT_INSPECTOR_RELAY RAFT_INSPECTOR_NODE NODE_CHANNEL_FD NODE_CHANNEL_SERIALIZATION_MODE
 PATH=$own
 exec "$@" 3>&-`;
-
-/** Keeps the server of a rehearsal from reaching anything else. */
-export interface Isolator {
-  readonly isolation: Isolation;
-  /** Whether the server sees only the files of its confinement. */
-  readonly isConfined: boolean;
-  /** Set if it has no namespace. Its driver then has to configure it accordingly. */
-  readonly guard: Guard | null;
-  readonly launch: Launch;
-}
 
 /** The only files that a server may see. */
 export interface Confinement {
@@ -181,6 +170,8 @@ async function launchInside(
   };
   const relay = isSea() ? RELAY_ENTRY : `--eval=${RELAY}`;
   child = spawn(entry.unshare, enter(entry, command), {
+    // Ctrl-C in the operator's shell on the copy is not meant for the server.
+    detached: true,
     stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     env: { ...withDeadProxy(env), RAFT_INSPECTOR_RELAY: relay, RAFT_INSPECTOR_NODE: process.execPath },
   });

@@ -5,7 +5,7 @@ import type { SnapshotFileReport, SnapshotNeed } from '../../model/snapshot-file
 import type { Isolation } from '../../model/verify-report.ts';
 import type { CallOptions, ClusterKind, LiveCluster } from '../cluster.ts';
 import type { Connection } from '../connection.ts';
-import type { Guard, StartedServer, Tool } from './child-server.ts';
+import type { AskedProgram, Guard, Launch, StartedServer, Tool } from './child-server.ts';
 
 /** The rule that keeps a server sealed where it cannot be cut off from the network. */
 export const NOT_ISOLATED = 'not-isolated';
@@ -33,6 +33,16 @@ export interface RehearsalServerOptions {
   readonly overrides?: readonly string[] | undefined;
 }
 
+/** Keeps the server of a rehearsal from reaching anything else. */
+export interface Isolator {
+  readonly isolation: Isolation;
+  /** Whether the server sees only the files of its confinement. */
+  readonly isConfined: boolean;
+  /** Set if it has no namespace. Its driver then has to configure it accordingly. */
+  readonly guard: Guard | null;
+  readonly launch: Launch;
+}
+
 /** A disposable data directory of a cluster of one, which was recovered or restored. */
 export interface ServerCopy extends RehearsalServerOptions {
   readonly directory: string;
@@ -48,6 +58,8 @@ export interface ServerCopy extends RehearsalServerOptions {
   readonly needs?: readonly SnapshotNeed[];
   /** The quota of the operator's server, if it is known. */
   readonly quotaBytes?: number | undefined;
+  /** Set if the server runs on another machine, which gets a copy of `scratch` at the same path when it is launched. */
+  readonly elsewhere?: { readonly program: AskedProgram; readonly isolator: Isolator };
 }
 
 export interface Rehearsable {

@@ -1,6 +1,6 @@
 // A server on a copy of a backup, which can reach nothing, for a command that reads from it.
 import os from 'node:os';
-import { RefusedError } from '../../errors.ts';
+import { RefusedError, UnreachableError } from '../../errors.ts';
 import type { Connection } from '../../live/connection.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import { type RunningCopy, UnprovenError } from '../../live/servers/rehearsal.ts';
@@ -8,23 +8,15 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { type StateAsOf, stateOfSnapshot } from '../../model/state-as-of.ts';
 import type { Isolation, SnapshotPhase } from '../../model/verify-report.ts';
 import type { Product } from '../../products/product.ts';
-import type { ClusterAccess } from '../../sites/servers/access.ts';
-import type { HostServer } from '../../sites/servers/find-server.ts';
 import { watchForKill } from '../../system/remove-at-end.ts';
 import { UNVERIFIED } from '../restore/restore.ts';
 import { LocalRehearsal, type PreparedSubject, type Subject } from './local-rehearsal.ts';
 import { connectionTo, SnapshotCopy, type SnapshotCopyOptions } from './snapshot-copy.ts';
 import { passed } from './verdict.ts';
 
-/** The servers that the operator has named. The `hosts` of an opened cluster fit. */
-export interface CopyHosts {
-  readonly servers: readonly HostServer[];
-  readonly access: ClusterAccess;
-}
+export type { CopyHosts } from './copy-elsewhere.ts';
 
 export interface ContainedCopyOptions extends SnapshotCopyOptions {
-  /** Where the copy may run if this machine cannot isolate it or lacks its program. They have to stay open. */
-  readonly hosts?: CopyHosts | null | undefined;
   /** Is called before the restore, if the snapshot shows its product. It may throw to refuse that. */
   readonly checkProduct?: ((product: Product) => void) | undefined;
 }
@@ -43,17 +35,23 @@ export interface ContainedCopy {
   readonly snapshot: SnapshotFileReport;
   readonly asOf: StateAsOf;
   readonly isolation: Isolation;
+  /** Continues "it runs ", such as `on this machine`. */
+  readonly place: string;
+  /** Resolves to the reason when the server has ended, which it also does after `work`. */
+  readonly ended: Promise<string>;
 }
 
+const ELSEWHERE =
+  "A copy runs on a Linux machine with the server's program, or beside the servers of --host, --statefulset or --container";
 const HINTS: Readonly<Record<UnprovenError['rule'], string>> = {
-  'no-copy': 'Nothing was changed',
+  'no-copy': `Nothing was changed. ${ELSEWHERE}`,
   'copy-sealed': 'Nothing was changed. The copy needs the unseal keys that were valid when the backup was taken',
-  'not-isolated': 'Nothing was changed',
+  'not-isolated': `Nothing was changed. ${ELSEWHERE}`,
 };
 
 /**
  * Restores a backup, starts and unseals a server on it, and calls `work`. The server and its files are gone afterwards,
- * even if this process is killed. Errors of `work` pass unchanged.
+ * even if this process is killed. An error of `work` passes unchanged, unless it is due to the loss of the copy.
  * @throws {RefusedError} `no-copy`, `copy-sealed`, `not-isolated`, `no-space`, `no-restore`, `unverified-snapshot`.
  * @throws {CheckFailedError} If the snapshot is damaged. @throws {UnreachableError} If the server fails on it.
  */
@@ -87,8 +85,17 @@ class CopySubject<T> implements Subject {
   }
 
   async run(): Promise<T> {
-    await this.rehearsal.run();
-    return this.result;
+    const { elsewhere } = this.source;
+    try {
+      await this.rehearsal.run();
+      return this.result;
+    } catch (error) {
+      if (elsewhere.loss === null || !(error instanceof UnreachableError || error instanceof UnprovenError))
+        throw error;
+      throw new UnreachableError(elsewhere.loss, 'Run the same command again', { cause: error });
+    } finally {
+      await elsewhere.place?.clear();
+    }
   }
 
   async prepare(): Promise<PreparedSubject> {
@@ -106,6 +113,8 @@ class CopySubject<T> implements Subject {
           snapshot,
           asOf: source.replay?.asOf ?? stateOfSnapshot(snapshot),
           isolation: running.isolation,
+          place: source.elsewhere.place?.name ?? 'on this machine',
+          ended: running.server.exited.then(() => source.elsewhere.loss ?? running.server.lastLines()),
         });
         return passed('');
       },

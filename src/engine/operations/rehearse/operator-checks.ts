@@ -40,17 +40,27 @@ export type RunCheck = (command: string, options: { timeoutMs: number; signal?: 
  */
 export function withOperatorChecks<T>(target: CheckTarget, work: (runCheck: RunCheck) => Promise<T>): Promise<T> {
   return work((command, options) =>
-    withScratch(os.tmpdir(), 'check', async (directory) => {
-      const setting = new CheckSetting(target, new CheckFiles(directory), process.env);
-      try {
-        const line = await operatorCheck(command, { ...options, env: await setting.open() });
-        const problem = line.ok === true ? null : setting.relay?.problem;
-        return problem == null ? line : { ...line, detail: `${line.detail}; ${problem}` };
-      } finally {
-        setting.close();
-      }
+    withClientVariables(target, async (env, findProblem) => {
+      const line = await operatorCheck(command, { ...options, env });
+      const problem = line.ok === true ? null : findProblem();
+      return problem === null ? line : { ...line, detail: `${line.detail}; ${problem}` };
     }),
   );
+}
+
+/** Calls `work` with the variables that lead a client to the target, and a way to ask why one did not get there. */
+export function withClientVariables<T>(
+  target: CheckTarget,
+  work: (variables: VariableChanges, findProblem: () => string | null) => Promise<T>,
+): Promise<T> {
+  return withScratch(os.tmpdir(), 'check', async (directory) => {
+    const setting = new CheckSetting(target, new CheckFiles(directory), process.env);
+    try {
+      return await work(await setting.open(), () => setting.relay?.problem ?? null);
+    } finally {
+      setting.close();
+    }
+  });
 }
 
 /** @param relayed The local ports that lead to the endpoints, if there are any. */

@@ -57,7 +57,7 @@ class SnapshotSubject implements Subject {
   }
 
   async rehearse(): Promise<SnapshotRehearsal> {
-    const ending = await this.rehearsal.run();
+    const ending = await this.rehearsal.run().finally(() => this.source.elsewhere.place?.clear());
     const { snapshot, product, replay } = this.source;
     const { limits } = this;
     const { software, isolation, phases, checks, hasServed, durationMs } = this.rehearsal;
@@ -106,7 +106,8 @@ class SnapshotSubject implements Subject {
   judge(error: Error, detail: string): Verdict | null {
     if (this.source.snapshot === null || error instanceof UsageError || isTimeUp()) return null;
     if (error instanceof RefusedError && ['no-restore', 'no-space'].includes(error.rule)) return null;
-    if (this.isUnproven(error)) return unproven(detail);
+    const { loss } = this.source.elsewhere;
+    if (loss !== null || this.isUnproven(error)) return unproven(loss ?? detail);
     return error instanceof InspectorError || error instanceof KeysRejectedError ? failed(detail) : null;
   }
 

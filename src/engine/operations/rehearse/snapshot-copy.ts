@@ -2,12 +2,17 @@
 import crypto from 'node:crypto';
 import path from 'node:path';
 import type { RestoreRequest } from '../../disk/restore-recipe.ts';
-import { CheckFailedError, UsageError } from '../../errors.ts';
+import { CheckFailedError, InspectorError, UsageError } from '../../errors.ts';
 import type { Connection } from '../../live/connection.ts';
-import { isDenied, isTransient } from '../../live/failures.ts';
+import { isDenied, isTransient, resultOrError } from '../../live/failures.ts';
+import type { ServerDriver } from '../../live/servers/driver.ts';
 import { findWayIn } from '../../live/servers/guard.ts';
+import { findIsolationObstacle } from '../../live/servers/isolation.ts';
 import {
   type BackupRules,
+  NOT_ISOLATED,
+  type NotRehearsable,
+  type Rehearsable,
   type RehearsalServerOptions,
   type RestoredCopy,
   type RunningCopy,
@@ -28,6 +33,7 @@ import { retry } from '../../system/wait.ts';
 import type { Replay } from '../replay/plan.ts';
 import { restoreSnapshot, UNVERIFIED } from '../restore/restore.ts';
 import { verifySnapshotPath } from '../snapshot/index.ts';
+import { CopyElsewhere, type CopyHosts } from './copy-elsewhere.ts';
 import type { LocalRehearsal, PhaseResult, PreparedSubject } from './local-rehearsal.ts';
 import { SPARE_BYTES } from './rehearse.ts';
 
@@ -41,6 +47,11 @@ export interface SnapshotCopyOptions extends RehearsalServerOptions {
   readonly keys?: Keyring;
   readonly progress?: Progress | undefined;
   readonly newLogin?: RestoreRequest['newLogin'];
+  /**
+   * Beside which the server may run if this machine cannot isolate it or lacks its program. They have to stay open. A
+   * function is called only then.
+   */
+  readonly hosts?: CopyHosts | ((product: Product) => Promise<CopyHosts | null>) | null | undefined;
 }
 
 /** A data directory that is ready for its server. */
@@ -62,13 +73,16 @@ export class SnapshotCopy {
   snapshot: SnapshotFileReport | null = null;
   replay: Replay | undefined;
   product: Product | null = null;
+  readonly elsewhere: CopyElsewhere;
 
   /** @param root A scratch directory, which the caller removes. */
   constructor(
     private readonly root: string,
     private readonly options: SnapshotCopyOptions,
     private readonly rehearsal: LocalRehearsal<SnapshotPhase['name']>,
-  ) {}
+  ) {
+    this.elsewhere = new CopyElsewhere(options.progress);
+  }
 
   /** @param onVerified May refuse the snapshot before any time is spent on its restore. */
   async restore(onVerified?: () => void): Promise<RestoredSnapshot> {
@@ -82,7 +96,7 @@ export class SnapshotCopy {
   }
 
   async prepareServer(product: Product, copy: RestoredCopy): Promise<Omit<PreparedSubject, 'check'>> {
-    const server = (await product.server?.prepareRehearsal(copy)) ?? { why: NO_DRIVER };
+    const server = await this.choosePlace(product, copy);
     if ('why' in server) throw new UnprovenError(`the snapshot was restored, but no server was started: ${server.why}`);
     return {
       server,
@@ -97,6 +111,22 @@ export class SnapshotCopy {
     await cluster.close();
     // The data is about to be removed, so there is nothing to shut down cleanly.
     await server.kill();
+  }
+
+  private async choosePlace(product: Product, copy: RestoredCopy): Promise<Rehearsable | NotRehearsable> {
+    const { hosts = null, binary, overrides = [] } = this.options;
+    const driver = product.server as ServerDriver;
+    const here = await driver.prepareRehearsal(copy);
+    // A program that the operator has named is not replaced just because it does not work.
+    if (hosts === null || driver.elsewhere === undefined || ('why' in here && binary !== undefined)) return here;
+    const obstacle = 'why' in here || overrides.includes(NOT_ISOLATED) ? null : await findIsolationObstacle();
+    if (!('why' in here) && obstacle === null) return here;
+    const why = 'why' in here ? here.why : `this machine cannot give it a network namespace, because ${obstacle}`;
+    const opened = typeof hosts === 'function' ? await resultOrError(hosts(product)) : hosts;
+    if (opened instanceof UsageError) throw opened;
+    if (opened instanceof InspectorError)
+      throw new UnprovenError(`the copy can run nowhere: ${why}; ${opened.message}`);
+    return opened === null ? here : this.elsewhere.prepare(product, copy, opened, why);
   }
 
   private async verify(): Promise<PhaseResult<SnapshotFileReport>> {

@@ -99,6 +99,7 @@ const product: Product = {
     isInstalled: async (binary) => (await (await import('./server.ts')).findEtcd(binary)) !== null,
     onHost: hostRehearsal,
     prepareRehearsal: async (copy) => (await import('./rehearsal.ts')).prepareRehearsal(copy),
+    elsewhere: { programs: ['etcd'], memoryPerByte: 1 },
     loadBackupRules: async () => (await import('./backup.ts')).backupRules,
     openDrill: async () => (await import('./drill.ts')).openDrill(),
     openBench: async () => (await import('./bench.ts')).openBench(),

@@ -21,7 +21,7 @@ const QUICK_ELECTION = ['--heartbeat-interval', '10', '--election-timeout', '100
  */
 export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
   const { member, directory, user = null } = copy;
-  const found = await findEtcd(copy.binary, copy.env);
+  const found = await findEtcd(copy.elsewhere?.program ?? copy.binary, copy.env);
   if (found === null) return { why: programMissing('etcd', copy.binary) };
   const dataVersion = etcdReader.read(directory, { depth: 'log' }).report.software?.version ?? null;
   if (dataVersion === null)
@@ -40,7 +40,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   return {
     software: `etcd ${found.version}${programMinor === dataMinor ? '' : ` (the cluster was at ${dataMinor})`}`,
     start: async () => {
-      const { isolation, guard, launch } = await isolate(copy.scratch);
+      const { isolation, guard, launch } = copy.elsewhere?.isolator ?? (await isolate(copy.scratch));
       const server = await startEtcd({
         binary: found.binary,
         dataDir,

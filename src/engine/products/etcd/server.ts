@@ -1,5 +1,6 @@
 import type { Connection, PemTexts } from '../../live/connection.ts';
 import {
+  type AskedProgram,
   ChildServer,
   findProgram,
   type FoundProgram,
@@ -52,7 +53,7 @@ export interface EtcdOptions {
 }
 
 /** Looks for `binary`, then for `ETCD_BINARY`, then on PATH. */
-export function findEtcd(binary?: string, env = process.env): Promise<FoundProgram | null> {
+export function findEtcd(binary?: string | AskedProgram, env = process.env): Promise<FoundProgram | null> {
   return findProgram(binary ?? defaultBinary(env), ['--version'], /etcd Version: (\d+\.\d+\.\d+\S*)/, env);
 }
 

@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { UnreachableError } from '../../errors.ts';
 import {
+  type AskedProgram,
   ChildServer,
   findProgram,
   type FoundProgram,
@@ -38,7 +39,7 @@ interface AgentSelf {
 }
 
 /** Looks for `binary`, then for `CONSUL_BINARY`, then on PATH. */
-export function findConsul(binary?: string, env = process.env): Promise<FoundProgram | null> {
+export function findConsul(binary?: string | AskedProgram, env = process.env): Promise<FoundProgram | null> {
   return findProgram(binary ?? (env['CONSUL_BINARY'] || 'consul'), ['version'], /Consul v?(\d+\.\d+\.\d+\S*)/, env);
 }
 

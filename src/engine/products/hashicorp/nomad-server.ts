@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import {
+  type AskedProgram,
   ChildServer,
   findProgram,
   type FoundProgram,
@@ -19,7 +20,7 @@ export interface NomadOptions extends Omit<AgentOptions, 'version'> {
 }
 
 /** Looks for `binary`, then for `NOMAD_BINARY`, then on PATH. */
-export function findNomad(binary?: string, env = process.env): Promise<FoundProgram | null> {
+export function findNomad(binary?: string | AskedProgram, env = process.env): Promise<FoundProgram | null> {
   return findProgram(binary ?? (env['NOMAD_BINARY'] || 'nomad'), ['version'], /Nomad v?(\d+\.\d+\.\d+\S*)/, env);
 }
 

@@ -12,6 +12,13 @@ const PROGRAMS = {
   vault: async (binary?: string) => (await import('./vault-server.ts')).findVault(binary),
 };
 
+/** Consul and Nomad hold their whole state in memory, with its indexes. Vault reads its own from a file. */
+const ELSEWHERE = {
+  consul: { programs: ['consul'], memoryPerByte: 4 },
+  nomad: { programs: ['nomad'], memoryPerByte: 4 },
+  vault: { programs: ['vault', 'bao'], memoryPerByte: 1 },
+};
+
 export function serverDriver(kind: keyof typeof MODULES): ServerDriver {
   const load = MODULES[kind];
   return {
@@ -19,6 +26,7 @@ export function serverDriver(kind: keyof typeof MODULES): ServerDriver {
     isInstalled: async (binary) => (await PROGRAMS[kind](binary)) !== null,
     startsSealed: kind === 'vault',
     prepareRehearsal: async (copy) => (await load.rehearsal()).prepareRehearsal(copy),
+    elsewhere: ELSEWHERE[kind],
     loadBackupRules: async () => (await load.rehearsal()).backupRules,
     openDrill: async () => (await load.drill()).openDrill(),
     openBench: null,

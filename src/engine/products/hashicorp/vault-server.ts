@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { z } from 'zod';
 import {
+  type AskedProgram,
   ChildServer,
   findProgram,
   type FoundProgram,
@@ -49,7 +50,7 @@ export type SealStatus = z.output<typeof SEAL_STATUS>;
  * @param preferred The one that is taken if both are there.
  */
 export async function findVault(
-  binary?: string,
+  binary?: string | AskedProgram,
   env = process.env,
   preferred: 'vault' | 'bao' = 'vault',
 ): Promise<FoundVault | null> {
@@ -59,7 +60,7 @@ export async function findVault(
     const found = await findProgram(program, ['version'], /((?:Vault|OpenBao) v?\d+\.\d+\.\d+[\w.+-]*)/, env);
     if (found === null) continue;
     const [title, version = ''] = found.version.split(/ v?/);
-    return { binary: program, version, title: title === 'OpenBao' ? title : 'Vault' };
+    return { binary: found.binary, version, title: title === 'OpenBao' ? title : 'Vault' };
   }
   return null;
 }

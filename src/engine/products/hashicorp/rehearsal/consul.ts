@@ -22,7 +22,7 @@ const NAMES_ADDRESSES = ['serf', 'services', 'checks', 'proxy', 'auto-config.jso
 
 export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
   const { member, directory } = copy;
-  const found = await findConsul(copy.binary, copy.env);
+  const found = await findConsul(copy.elsewhere?.program ?? copy.binary, copy.env);
   if (found === null) return { why: programMissing('consul', copy.binary) };
   if (copy.needs === undefined && !fs.existsSync(path.join(directory, 'raft')))
     return { why: 'the plan covers only the raft directory, and Consul needs its whole data directory to start' };
@@ -43,7 +43,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
     software: `Consul ${found.version}`,
     start: async () => {
       for (const name of NAMES_ADDRESSES) fs.rmSync(path.join(directory, name), { recursive: true, force: true });
-      const { isolation, guard, launch } = await isolate(copy.scratch);
+      const { isolation, guard, launch } = copy.elsewhere?.isolator ?? (await isolate(copy.scratch));
       const [client = 0, peer = 0, gossip = 0] = await freePorts(3);
       const server = await startConsul({
         ...found,

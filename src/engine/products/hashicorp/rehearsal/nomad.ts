@@ -29,7 +29,7 @@ const KEYRING_LOCKED = /keyring is not ready|decrypt(?:ing)? (?:the )?(?:root )?
 
 export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | NotRehearsable> {
   const { member, directory } = copy;
-  const found = await findNomad(copy.binary, copy.env);
+  const found = await findNomad(copy.elsewhere?.program ?? copy.binary, copy.env);
   if (found === null) return { why: programMissing('nomad', copy.binary) };
   if (copy.needs === undefined && !fs.existsSync(path.join(directory, 'server/raft')))
     return { why: 'the plan covers only a part of the data directory, and Nomad needs server/raft in it to start' };
@@ -43,7 +43,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
     start: async () => {
       // The gossip state lists the other servers, and Nomad would try to reach them.
       fs.rmSync(path.join(directory, 'server/serf'), { recursive: true, force: true });
-      const { isolation, guard, launch } = await isolate(copy.scratch);
+      const { isolation, guard, launch } = copy.elsewhere?.isolator ?? (await isolate(copy.scratch));
       const [client = 0, peer = 0, gossip = 0] = await freePorts(3);
       const server = await startNomad({
         ...found,

@@ -62,7 +62,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   // A preview asks with the files from before the recovery, whose database may have to be rebuilt.
   const stored = hasState ? unlessThrown(CorruptDataError, () => readSeal(directory), null) : null;
   const program = stored?.isOpenBao === true ? 'bao' : 'vault';
-  const found = await findVault(copy.binary, copy.env, program);
+  const found = await findVault(copy.elsewhere?.program ?? copy.binary, copy.env, program);
   if (found === null) return { why: programMissing(program, copy.binary) };
   if (!hasState && copy.needs === undefined)
     return { why: `the plan does not cover ${STATE_FILE}, which ${found.title} needs to start` };
@@ -103,10 +103,9 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
   const hasKeys = getsKeys(copy);
   const licence = process.env['VAULT_LICENSE_PATH'];
   const paths = [directory, configFile, ...(licence ? [path.resolve(licence)] : [])];
-  const { isolation, isConfined, guard, launch } = await isolate(
-    scratch,
-    hasKeys ? { program: found.binary, probe: ['version'], paths } : undefined,
-  );
+  const { isolation, isConfined, guard, launch } =
+    copy.elsewhere?.isolator ??
+    (await isolate(scratch, hasKeys ? { program: found.binary, probe: ['version'], paths } : undefined));
   const [client = 0, peer = 0] = await freePorts(2);
   const readyMs = copy.startMs ?? startTimeoutMs(directory);
   const server = await startVault({
