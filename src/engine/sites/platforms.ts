@@ -58,14 +58,14 @@ const BUILT_IN: Record<keyof typeof BUILT_IN_TRANSPORTS, Platform> = {
     ...SERVERS_ON_LINUX,
     findServer: findServerInPod,
     loadCut: async () => (await import('./kubernetes/cut.ts')).POD_CUT,
-    findCopyPlace: async ({ host }) => ({ why: `${host.name} is a pod` }),
+    findCopyPlace: async (...given) => (await import('./copy/in-pod.ts')).findPlaceInPod(...given),
   },
   containers: {
     ...BUILT_IN_TRANSPORTS.containers,
     ...SERVERS_ON_LINUX,
     findServer: findServerInContainer,
     loadCut: async () => (await import('./containers/cut.ts')).CONTAINER_CUT,
-    findCopyPlace: async ({ host }) => ({ why: `${host.name} is a container` }),
+    findCopyPlace: async (...given) => (await import('./copy/in-container.ts')).findPlaceInContainer(...given),
   },
 };
 

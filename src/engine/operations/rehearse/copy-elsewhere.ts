@@ -25,6 +25,8 @@ export interface CopyHosts {
 }
 
 const ASK_MS = 3000;
+/** The exit code after SIGKILL. */
+const KILLED = 137;
 /** What a server needs without any data. */
 const BASE_BYTES = 256 * 1024 ** 2;
 
@@ -51,6 +53,7 @@ export class CopyElsewhere {
       const place = await resultOrError(findCopyPlace(server, needs));
       if (place instanceof InspectorError || 'why' in place) {
         obstacles.push('why' in place ? place : { why: place.message });
+        if ('holdsForAll' in place) break;
         continue;
       }
       const isolation = { kind: 'namespace', detail: `the server ran ${place.name}, ${place.cut}` } as const;
@@ -82,7 +85,9 @@ export class CopyElsewhere {
       }
       const listeners = await listenAt(ports, (socket, at) => server.carry(socket, ports[at] ?? 0));
       void child.exited.then(() => listeners.close());
-      void server.ended.then((end) => {
+      void server.ended.then((ended) => {
+        const end =
+          'code' in ended && ended.code === KILLED ? { loss: 'it was killed, perhaps for lack of memory' } : ended;
         if ('loss' in end && !process.isEnding) this.loss = `the copy ${place.name} was lost: ${end.loss}`;
         process.end(end);
       });

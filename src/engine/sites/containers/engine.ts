@@ -11,6 +11,8 @@ import { type ContainerFile, type Host, HostError, type HostResult, type HostRun
 import { type Inspected, parseInspected } from './inspected.ts';
 import { THIS_MACHINE } from './this-machine.ts';
 
+/** A container with this label runs a copy of a backup, and is never taken for a server. */
+export const COPY_LABEL = 'raft-inspector.copy';
 const CALL_MS = 120_000;
 const MAX_BYTES = 32 * 1024 ** 2;
 const MAX_NAMES_SHOWN = 12;
@@ -50,7 +52,7 @@ export class Engine {
       const result = await this.machine.run(script, [this.program], { maxBytes: MAX_BYTES, timeoutMs: CALL_MS });
       const all = parseInspected(result.stdout);
       if (all === null) throw this.failure(result);
-      return all;
+      return all.filter(({ Config }) => !(COPY_LABEL in Config.Labels));
     };
     return (this.listing ??= list().finally(() => (this.listing = null)));
   }

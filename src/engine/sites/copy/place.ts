@@ -1,10 +1,11 @@
 // Where the server on a copy of a backup runs, if the operator's machine cannot run it.
 import type net from 'node:net';
+import path from 'node:path';
 import type { AskedProgram } from '../../live/servers/child-server.ts';
 import type { HostServer } from '../servers/find-server.ts';
 
 export interface CopyNeeds {
-  /** The names that the server's program may have. */
+  /** The names that the server's program may have: that of the product, and then that of its fork. */
   readonly programs: readonly string[];
   /** The size to which its files may grow. */
   readonly fileBytes: number;
@@ -36,7 +37,7 @@ export interface CopyPlace {
   /** How the server is cut off. It continues "the server ran on vault-2, ". */
   readonly cut: string;
   readonly program: AskedProgram;
-  /** Sends no data before the cut is proven. It may be called again after `clear`. @throws {InspectorError} */
+  /** Sends no data before the cut is proven. @throws {InspectorError} */
   start(job: CopyJob): Promise<PlacedServer>;
   /** Ends the server, and removes all that `start` has made, also after a failure. It never throws. */
   clear(): Promise<void>;
@@ -46,6 +47,15 @@ export interface NoCopyPlace {
   /** A clause that names the host. */
   readonly why: string;
   readonly lacksRoom?: true;
+  /** Set if the other servers need not be tried. */
+  readonly holdsForAll?: true;
+}
+
+/** The word that starts the server in its image. If a script does that, the program has to be in the image's PATH. */
+export function programInImage({ launch, fork }: HostServer, { programs }: CopyNeeds): string {
+  const [first = ''] = launch?.start ?? [];
+  if (programs.includes(path.posix.basename(first))) return first;
+  return (fork === undefined ? programs[0] : programs.at(-1)) ?? '';
 }
 
 /** Finds room for a copy beside a server, with the same program. It leaves nothing behind. @throws {InspectorError} */

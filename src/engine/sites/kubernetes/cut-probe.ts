@@ -5,6 +5,7 @@ import { unlessFailed } from '../../live/failures.ts';
 import { showList } from '../../model/measure-words.ts';
 import { joinAddress } from '../../system/route.ts';
 import { waitUntil } from '../../system/wait.ts';
+import type { Host } from '../host.ts';
 import { tryConnection } from '../try-connection.ts';
 import { WITNESS_PORTS } from './helper-spec.ts';
 import { addressesOf } from './objects.ts';
@@ -14,9 +15,18 @@ import type { PodHost } from './pod-host.ts';
 const EFFECT_MS = 15_000;
 const CONNECT_MS = 1000;
 
+interface Probed {
+  readonly name: string;
+  openNetworkPlace(): Promise<Pick<Host, 'run'>>;
+}
+
 /** Returns why the connections prove no cut, as a clause, or null if they prove one. */
-export async function probePods(hosts: readonly PodHost[]): Promise<string | null> {
-  const first = hosts[0] as PodHost;
+export function probePods(hosts: readonly PodHost[]): Promise<string | null> {
+  return probePlaces(hosts[0] as PodHost, hosts);
+}
+
+/** The same for any containers, with the witness of one pod. */
+export async function probePlaces(first: PodHost, hosts: readonly Probed[]): Promise<string | null> {
   const [witness, { api }] = await Promise.all([first.openWitness(), first.session.workload()]);
   try {
     const [{ name }] = await Promise.all([witness.open(), ...hosts.map((host) => host.openNetworkPlace())]);
@@ -34,10 +44,10 @@ export async function probePods(hosts: readonly PodHost[]): Promise<string | nul
   }
 }
 
-async function tryRound(hosts: readonly PodHost[], addresses: readonly string[]) {
+async function tryRound(hosts: readonly Probed[], addresses: readonly string[]) {
   const findDoubt = async (address: string): Promise<string | null> => {
     const [control, barred] = [joinAddress(address, WITNESS_PORTS.control), joinAddress(address, WITNESS_PORTS.barred)];
-    const tryBoth = async (host: PodHost) => {
+    const tryBoth = async (host: Probed) => {
       const place = await host.openNetworkPlace();
       const allowed = await tryConnection(place, control, CONNECT_MS);
       return { name: host.name, allowed, other: await tryConnection(place, barred, CONNECT_MS) };

@@ -269,7 +269,7 @@ export class Helper {
 
   private async create(request: Draft): Promise<Started> {
     const name = this.newName();
-    this.watcher ??= this.startWatcher();
+    this.watcher ??= deletePodsIfKilled(this.workload.api, `${SESSION_LABEL}=${this.workload.session}`);
     this.created.add(name);
     await admitHelper(this.workload, { ...request, name }).catch((error: unknown) => {
       if (error instanceof HostError && error.fault !== 'dropped') this.created.delete(name);
@@ -344,19 +344,19 @@ export class Helper {
     const message = `the helper pod for the volume of ${this.server} cannot be used: ${printable(reason)}`;
     return new HostError(this.server, fault, message, hint, { next });
   }
+}
 
-  private startWatcher(): Socket {
-    const { api, session } = this.workload;
-    const words = ['delete', 'pods', `--namespace=${api.namespace}`, `--selector=${SESSION_LABEL}=${session}`];
-    const script = shellScript('sites/kubernetes/shell/remove-helpers.sh');
-    const child = spawn('/bin/sh', ['-c', script, 'sh', ...api.context.flags, ...words, '--wait=false'], {
-      detached: true,
-      stdio: ['pipe', 'ignore', 'ignore'],
-    });
-    const input = child.stdin as Socket;
-    for (const emitter of [child, input]) emitter.on('error', () => undefined).unref();
-    return input;
-  }
+/** Until the word `done` is written to the result, the pods are deleted when this process ends. */
+export function deletePodsIfKilled(api: Workload['api'], selector: string): Socket {
+  const words = ['delete', 'pods', `--namespace=${api.namespace}`, `--selector=${selector}`];
+  const script = shellScript('sites/kubernetes/shell/remove-helpers.sh');
+  const child = spawn('/bin/sh', ['-c', script, 'sh', ...api.context.flags, ...words, '--wait=false'], {
+    detached: true,
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
+  const input = child.stdin as Socket;
+  for (const emitter of [child, input]) emitter.on('error', () => undefined).unref();
+  return input;
 }
 
 /**

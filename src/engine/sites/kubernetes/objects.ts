@@ -21,6 +21,8 @@ export interface SecurityContext {
   readonly fsGroup?: number;
   readonly supplementalGroups?: readonly number[];
   readonly seLinuxOptions?: { readonly level?: string };
+  readonly readOnlyRootFilesystem?: boolean;
+  readonly capabilities?: { readonly add?: readonly string[] };
 }
 
 export interface VolumeMount {

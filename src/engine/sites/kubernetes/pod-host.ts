@@ -284,7 +284,7 @@ export class PodHost implements Host, Container, Orchestrator {
     return (this.own ??= new OwnContainer(workload, this.name, container.name, directory));
   }
 
-  private async lookAtServer(): Promise<{ pod: Pod; container: ContainerSpec }> {
+  async lookAtServer(): Promise<{ pod: Pod; container: ContainerSpec }> {
     const pod = await this.look();
     const { containers } = pod.spec;
     const container = containers.find(({ name }) => name === this.containerName) ?? (containers[0] as ContainerSpec);

@@ -1,5 +1,6 @@
 # Shared by the scripts of a copy on a host. Their first arguments are the installed program or nothing, the pids of the
 # running server, and the names that its program may have.
+. ./memory.sh
 set -u
 installed=$1 pids=$2 names=$3
 # No account has this id, so no other process can look into the copy.
@@ -17,11 +18,4 @@ find_program() {
   [ -n "$program" ] || return 1
   # shellcheck disable=SC2034 # The scripts that include this one use it.
   case $(stat -L -c %A "$program") in *x) group=$user ;; *) group=$(stat -L -c %g "$program") ;; esac
-}
-
-# Prints a field of /proc/meminfo, in KiB.
-memory() {
-  while read -r name value _; do
-    [ "$name" != "$1:" ] || echo "$value"
-  done </proc/meminfo
 }

@@ -33,10 +33,6 @@ raise_loopback() {
   ip link set lo up || { mount -t sysfs sysfs /tmp/sys && echo 0x9 >/tmp/sys/class/net/lo/flags; }
 }
 
-find_danger() {
-  [ "$(memory MemAvailable)" -ge "$reserve" ] || echo 'the host was running out of memory'
-}
-
 # Vault makes the directory of an audit log with the mode of the file, and needs a capability to enter it then.
 start() {
   chown -R "$user:$group" "$root$directory"
