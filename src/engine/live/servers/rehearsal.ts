@@ -1,10 +1,11 @@
+import type { RuleId } from '../../errors.ts';
 import type { CheckLine } from '../../model/check-line.ts';
 import type { KeySource } from '../../model/keyring.ts';
 import type { SnapshotFileReport, SnapshotNeed } from '../../model/snapshot-file.ts';
 import type { Isolation } from '../../model/verify-report.ts';
 import type { CallOptions, ClusterKind, LiveCluster } from '../cluster.ts';
 import type { Connection } from '../connection.ts';
-import type { Guard, StartedServer, Tool } from './child-server.ts';
+import type { AskedProgram, Guard, Launch, StartedServer, Tool } from './child-server.ts';
 
 /** The rule that keeps a server sealed where it cannot be cut off from the network. */
 export const NOT_ISOLATED = 'not-isolated';
@@ -32,6 +33,16 @@ export interface RehearsalServerOptions {
   readonly overrides?: readonly string[] | undefined;
 }
 
+/** Keeps the server of a rehearsal from reaching anything else. */
+export interface Isolator {
+  readonly isolation: Isolation;
+  /** Whether the server sees only the files of its confinement. */
+  readonly isConfined: boolean;
+  /** Set if it has no namespace. Its driver then has to configure it accordingly. */
+  readonly guard: Guard | null;
+  readonly launch: Launch;
+}
+
 /** A disposable data directory of a cluster of one, which was recovered or restored. */
 export interface ServerCopy extends RehearsalServerOptions {
   readonly directory: string;
@@ -47,6 +58,8 @@ export interface ServerCopy extends RehearsalServerOptions {
   readonly needs?: readonly SnapshotNeed[];
   /** The quota of the operator's server, if it is known. */
   readonly quotaBytes?: number | undefined;
+  /** Set if the server runs on another machine, which gets a copy of `scratch` at the same path when it is launched. */
+  readonly elsewhere?: { readonly program: AskedProgram; readonly isolator: Isolator };
 }
 
 export interface Rehearsable {
@@ -81,7 +94,15 @@ export interface RunningCopy {
 }
 
 /** The rehearsal cannot go any further, for a reason that says nothing against the data. */
-export class UnprovenError extends Error {}
+export class UnprovenError extends Error {
+  /** @param rule Refuses a command that needs the copy to serve. */
+  constructor(
+    message: string,
+    readonly rule: Extract<RuleId, 'no-copy' | 'copy-sealed' | 'not-isolated'> = 'no-copy',
+  ) {
+    super(message);
+  }
+}
 
 /** The server is still sealed after the operator's command. The keys, the command or the data may be at fault. */
 export class KeysRejectedError extends UnprovenError {}
@@ -97,8 +118,10 @@ export interface RestoredCopy extends ServerCopy {
 export interface BackupRules {
   /** The peer address of the restored server. Nothing listens there, and a cluster of one never dials itself. */
   readonly address: string;
-  /** Runs before the server starts, and may change the copy. `limits` say what the rehearsal will leave untested. */
-  prepare(copy: RestoredCopy): Promise<{ readonly checks: CheckLine[]; readonly limits: string[] }>;
+  /** Runs before the server starts, and may change the copy. Returns what the rehearsal will leave untested. */
+  prepare(copy: RestoredCopy): Promise<string[]>;
+  /** Compares the files before the server starts, for a state that cannot be compared afterwards. */
+  checkFiles?(copy: RestoredCopy): Promise<CheckLine[]>;
   /** Runs before anything is written to the server. */
   checkState(copy: RestoredCopy, running: RunningCopy, options: CallOptions): Promise<CheckLine[]>;
 }
