@@ -2,7 +2,7 @@
 import { AUDIT_BLOCKED } from '../../model/causes.ts';
 import { type CopyConduct, type KeyService, PASSIVE_COPY } from '../../model/copy-conduct.ts';
 import { type ConfigurationDocument, joinItems, type Settings, splitItems } from '../../model/host-rules.ts';
-import { compareVersions } from '../../model/version.ts';
+import { compareVersions, releaseOf } from '../../model/version.ts';
 import { joinAddress, splitAddress } from '../../system/route.ts';
 import { SEAL_UNAVAILABLE } from './causes.ts';
 import { records } from './listener.ts';
@@ -62,7 +62,7 @@ const consul = {
   },
   listTamingSettings: (version) => [
     'connect { enabled = false }',
-    ...(compareVersions(version, '1.13.0') >= 0 ? ['peering { enabled = false }'] : []),
+    ...(compareVersions(releaseOf(version), '1.13.0') >= 0 ? ['peering { enabled = false }'] : []),
   ],
 } satisfies CopyConduct;
 

@@ -9,8 +9,10 @@ import {
   type ServerCopy,
   UNUSED_ADDRESS,
 } from '../../../live/servers/rehearsal.ts';
+import { compareVersions, releaseOf } from '../../../model/version.ts';
 import { freePorts } from '../../../system/free-ports.ts';
 import { findConsul, startConsul } from '../consul-server.ts';
+import { COPY_CONDUCT } from '../copy-conduct.ts';
 import { layoutAt } from '../disk/layout.ts';
 import { APIS } from '../live/api.ts';
 import { isUuid } from '../recover/own-server.ts';
@@ -26,16 +28,12 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
   if (found === null) return { why: programMissing('consul', copy.binary) };
   if (copy.needs === undefined && !fs.existsSync(path.join(directory, 'raft')))
     return { why: 'the plan covers only the raft directory, and Consul needs its whole data directory to start' };
-  const [major = 0, minor = 0] = found.version.split('.').map(Number);
-  const isSince = (since: number): boolean => major > 1 || minor >= since;
   const hasWal = layoutAt(directory)?.store === 'raft-wal';
-  if (hasWal && !isSince(15))
+  if (hasWal && compareVersions(releaseOf(found.version), '1.15.0') < 0)
     return { why: `the log is in raft-wal, which Consul ${found.version} cannot open. Name a newer one with --binary` };
   const settings = [
     'performance { raft_multiplier = 1 }',
-    // The state can name a Vault as the authority of the mesh, and other clusters as peers.
-    'connect { enabled = false }',
-    ...(isSince(13) ? ['peering { enabled = false }'] : []),
+    ...COPY_CONDUCT.consul.listTamingSettings(found.version),
     // Without it, versions whose default is raft-boltdb start with an empty log.
     ...(hasWal ? ['raft_logstore { backend = "wal" }'] : []),
   ];

@@ -17,6 +17,7 @@ import {
 } from '../../../live/servers/rehearsal.ts';
 import type { CheckLine } from '../../../model/check-line.ts';
 import { freePorts } from '../../../system/free-ports.ts';
+import { COPY_CONDUCT } from '../copy-conduct.ts';
 import { layoutAt } from '../disk/layout.ts';
 import { APIS, parseAnswer } from '../live/api.ts';
 import { findNomad, startNomad } from '../nomad-server.ts';
@@ -50,8 +51,10 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         dataDir: directory,
         name: 'raft-inspector-rehearsal',
         ports: { client, peer, gossip },
-        // Without schedulers, the jobs stay as they are.
-        serverSettings: ['num_schedulers = 0', ...(hasWal ? ['raft_logstore { backend = "wal" }'] : [])],
+        serverSettings: [
+          ...COPY_CONDUCT.nomad.listTamingSettings(),
+          ...(hasWal ? ['raft_logstore { backend = "wal" }'] : []),
+        ],
         awaitLeader: true,
         readyMs: copy.startMs ?? startTimeoutMs(directory),
         guard,
