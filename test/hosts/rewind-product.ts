@@ -88,12 +88,12 @@ export function describeRewind(product: Product): void {
 
     after(() => shipper?.kill());
 
-    it('prints the command with --replace, and kv restore where that works', async () => {
+    it('prints the command with --replace, and kv restore', async () => {
       const { next, findings, said } = await type(rewind, 4);
       assert.equal(findings[0]?.rule, 'cluster-serves', said);
-      assert.equal(next.length, product === 'etcd' || product === 'consul' ? 2 : 1, said);
+      assert.equal(next.length, 2, said);
       // For etcd, only a server on this machine can confirm the values in a log.
-      if (next[1] !== undefined)
+      if (product === 'etcd' || product === 'consul')
         assert.match(await bed.client(['sh', '-c', next[1].replace('<prefix>', 'kept-')]), /create[^]*kept-1/);
       rewind = next[0]!;
     });

@@ -6,6 +6,7 @@ import type { ReplayOptions } from '../../engine/operations/replay/plan.ts';
 import type { Retention } from '../../engine/workflows/repository/history/retention.ts';
 import { countFlag, flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
 import { encryptionFlags, keysFrom } from '../flags/encryption.ts';
+import { parseTime, timeFlag } from '../flags/time.ts';
 
 const repository = flagsIn('REPOSITORY');
 const replay = flagsIn('REPLAY');
@@ -76,11 +77,10 @@ export const binariesFlag = replay.texts(
   'etcd: program that applies the log; repeat it for each version in the log (default: ETCD_BINARY, then PATH)',
 );
 
-export const beforeFlag = Flags.string({
-  helpValue: '<time>',
+export const beforeFlag = timeFlag({
   dependsOn: ['repo'],
   exclusive: ['until'],
-  summary: 'With --repo: use the keys as they were before this time, such as 2026-03-14T09:30:00Z',
+  summary: "With --repo: use the keys as they were before this time, such as 2026-03-14T09:30:00Z or '90min ago'",
 });
 
 export const targetFlags = {
@@ -91,10 +91,10 @@ export const targetFlags = {
     exclusive: ['before'],
     summary: 'Last entry to apply',
   }),
-  before: replay.text(
-    '<time>',
-    'Apply only the entries that were written before this time, such as 2026-03-14T09:30:00Z',
-  ),
+  before: timeFlag({
+    helpGroup: 'REPLAY',
+    summary: "Apply only the entries that were written before this time, such as 2026-03-14T09:30:00Z or '90min ago'",
+  }),
   'in-doubt': replay.choice(['keep', 'drop'], 'What to do with final entries that are not known to be committed'),
 };
 
@@ -132,18 +132,6 @@ export function replayOptions(flags: Values<typeof targetFlags & typeof serverFl
     binary,
     scratch,
   };
-}
-
-/** Takes RFC 3339, and times as this tool prints them. The zone is required, because a guess could be hours off. */
-export function parseTime(text: string): number {
-  const [, date, time, zone] =
-    /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|UTC|[+-]\d\d:?\d\d)$/i.exec(text) ?? [];
-  const ms = Date.parse(`${date}T${time}${zone?.replace(/UTC/i, 'Z')}`);
-  if (!Number.isNaN(ms) && new Date(`${date}T00:00Z`).toISOString().startsWith(date ?? '')) return ms;
-  throw new UsageError(
-    `--before ${text} is not a time with a zone`,
-    'Write 2026-03-14T09:30:00Z or 2026-03-14T10:30:00+01:00',
-  );
 }
 
 export function requireRepo({ repo }: { repo?: string | undefined }): string {

@@ -1,7 +1,8 @@
 import { type Command, formatCommand } from '../../engine/model/command.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 import { describeStateAsOf, type StateAsOf } from '../../engine/model/state-as-of.ts';
-import type { PutBackAction, UndoAction } from '../../engine/workflows/keys/put-back.ts';
+import type { PutBackAction } from '../../engine/workflows/keys/put-back.ts';
+import type { UndoAction } from '../../engine/workflows/keys/undo.ts';
 import { capitals, head, listing, paragraphs, rest, shortList, unwrapped } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
 
@@ -12,7 +13,7 @@ export interface PutBackData {
   clusterId: string | null;
   /** Null if nothing was written. */
   journal: string | null;
-  /** Only for a repository with `--until` or `--before`. */
+  /** For Vault and Nomad, and for a repository with `--until` or `--before`. */
   asOf?: StateAsOf;
   keys: {
     key: string;
@@ -34,8 +35,11 @@ const MEANINGS: Readonly<Record<PutBackAction | UndoAction | 'newer', string>> =
   delete: 'created by the restore',
   revert: 'overwritten by the restore',
   changed: 'skipped: written again since the restore',
+  unverified: 'skipped: only the token of the restore, or --identity, can show that the value is still its own',
+  'version-gone': 'skipped: the cluster no longer has the version that the restore replaced',
+  'no-place': 'skipped: the mount or namespace is missing',
   conflict: 'skipped: the cluster has another value (see --overwrite)',
-  leased: 'skipped: bound to a lease or session (see --include)',
+  leased: 'skipped: bound to a lease, session or lock (see --include)',
   unproven:
     'skipped: the last write is only in the log and may have failed, or is salvaged and in doubt (see --include)',
   'deleted-earlier': 'skipped: already deleted before the others (see --include)',

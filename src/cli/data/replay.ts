@@ -1,4 +1,5 @@
 import { UsageError } from '../../engine/errors.ts';
+import type { ToolCommand } from '../../engine/model/command.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 import type { Progress } from '../../engine/model/reading.ts';
 import { STORES } from '../../engine/products/index.ts';
@@ -8,6 +9,10 @@ import { describeRange, planReplay, type Replay } from '../../engine/operations/
 import { openSnapshotSource, openSources } from '../../engine/operations/replay/sources.ts';
 import type { FetchedBackup } from '../../engine/workflows/repository/fetch.ts';
 import { listStoredRevisions } from '../../engine/workflows/repository/history/revisions.ts';
+import { ClockDoubtError } from '../../engine/operations/replay/clock-doubt.ts';
+import { RewoundError } from '../../engine/workflows/repository/rewound.ts';
+import { ShortfallError } from '../../engine/workflows/repository/shortfall.ts';
+import { withPartialResult } from '../frame/failure.ts';
 import type { Values } from '../flags/common.ts';
 import type { Redaction } from '../frame/escape.ts';
 import { decodedFields, describeEntry } from '../render/log.ts';
@@ -73,6 +78,14 @@ export async function planFromFlags(
     ...('origin' in backup && { fetched: backup }),
     findings: [...findings, ...stored, ...replay.findings],
   };
+}
+
+/** Adds the commands with another target to a refusal that names some. */
+export function suggestTargets(error: unknown, given: ToolCommand<'snapshot restore'> | ToolCommand<'kv restore'>) {
+  const isNamed = error instanceof ClockDoubtError || error instanceof RewoundError;
+  const targets = error instanceof ShortfallError ? [error.flags] : isNamed ? error.targets : [];
+  const next = targets.map((target) => ({ ...given, flags: { ...given.flags, before: undefined, ...target } }));
+  return next.length === 0 ? error : withPartialResult(error as Error, { data: null, next });
 }
 
 export type EdgeRow = Awaited<ReturnType<typeof readEdgeRows>>[number];

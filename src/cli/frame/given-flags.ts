@@ -4,7 +4,7 @@ import { type ConnectionFlags, suggestGivenFlags } from '../../engine/model/comm
 const LISTS = ['endpoint', 'host', 'container'];
 const NAMES_CLUSTER = [...LISTS, 'statefulset', 'lab', 'profile'];
 
-type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw'>;
+type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw' | 'flags'>;
 
 /**
  * Records the flags that the operator typed, without defaults, so that suggested commands repeat them.
@@ -12,7 +12,7 @@ type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw'>;
  */
 export function noteGivenFlags(
   id: string,
-  { argv, raw }: Parsed,
+  { argv, raw, flags: parsed }: Parsed,
   commands: readonly Command.Cached[],
 ): ConnectionFlags {
   const flagsOf = (name: string) => commands.find((each) => each.id.replaceAll(':', ' ') === name)?.flags ?? {};
@@ -20,6 +20,8 @@ export function noteGivenFlags(
   const typed = new Map<string, string[]>();
   for (const token of raw)
     if (token.type === 'flag') typed.set(token.flag, [...(typed.get(token.flag) ?? []), token.input]);
+  // A distance would mean another moment by the time that a suggested command is typed.
+  if (typed.has('before')) typed.set('before', [String(parsed['before'])]);
   const flags = Object.fromEntries(
     [...typed].map(([name, values]) => {
       if (own[name]?.type === 'boolean') return [name, true];

@@ -8,7 +8,7 @@ export const ROOT_HELP = `Diagnose, repair and back up Raft clusters: etcd, Cons
   raft-inspector doctor --host etcd-1,etcd-2,etcd-3
   raft-inspector recover run --statefulset vault/vault
 
-  Lost some data     inspect history   kv restore        snapshot restore
+  Lost some data     kv restore        inspect history   snapshot restore
   Look at data       inspect member    inspect log       inspect keys
   Every day          member list       member replace    leader stepdown
   Before an upgrade  snapshot save     upgrade plan      upgrade run
@@ -58,7 +58,7 @@ old data.`,
     groups: { COMMANDS: 'member log keys history fsck', ADVANCED: 'membership timeline evidence stores' },
   },
   kv: {
-    summary: 'Restore, read and write keys of etcd, Consul or the embedded engine',
+    summary: 'Bring back lost keys, secrets and jobs; read and write keys',
     description: 'kv put, cas and delete take effect immediately, without --execute.',
     groups: { COMMANDS: 'restore get put cas delete watch' },
   },

@@ -150,7 +150,7 @@ export const MEANINGS: readonly Meaning[] = [
       command('snapshot restore', [file]),
       command('kv restore', [], { source: file, prefix: placeholder('prefix') }),
     ],
-    'recover run restores a whole cluster, snapshot restore one data directory, and kv restore single keys',
+    'recover run restores a whole cluster, snapshot restore one data directory, and kv restore single keys, secrets or jobs',
   ),
   means('rewind, pitr, point-in-time', [command('recover run', [], { repo, before: placeholder('time') })]),
   means(
@@ -207,7 +207,10 @@ export const MEANINGS: readonly Meaning[] = [
     'inspect keys lists the keys in a snapshot or a data directory, and what fills the database',
   ),
   means(
-    ['undelete, recover key, recover keys, kv undelete, kv import', pairs('key, keys', 'restore')],
+    [
+      'undelete, recover key, recover keys, kv undelete, kv import',
+      pairs('key, keys, secret, secrets, job, var, variable', 'restore'),
+    ],
     [command('kv restore', [], { source: file, prefix: placeholder('prefix') })],
   ),
   means(

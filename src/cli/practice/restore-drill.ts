@@ -26,7 +26,7 @@ import { withWorkDirectory } from '../../engine/workflows/drill/restore/work-dir
 import { prepareResults, writeResults } from '../../engine/workflows/drill/run.ts';
 import { type DrillSource, openDrill } from '../../engine/workflows/drill/source.ts';
 import type { LiveFlagValues } from '../cluster/live-flags.ts';
-import { parseTime } from '../data/flags.ts';
+import { parseTime } from '../flags/time.ts';
 import { splitCommas, type Values } from '../flags/common.ts';
 import { keysFrom } from '../flags/encryption.ts';
 import type { OpenedHosts } from '../flags/hosts.ts';

@@ -21,7 +21,7 @@ export function waysPastServing(
   flags: Values<typeof sharedWithKeys>,
 ): ToolCommand[] {
   const rewind = withFlags(shown, { replace: [hosts.map(({ host }) => host).join(',')] });
-  if (productNamed(product).data?.loadKeyRules == null) return [rewind];
+  if (productNamed(product).data === null) return [rewind];
   const given = givenFlags(sharedWithKeys, withJoinedLists(flags));
   return [rewind, command('kv restore', [], { ...given, prefix: placeholder('prefix') })];
 }

@@ -6,6 +6,9 @@ import type { Lines, Style } from './style.ts';
 import { listOf, formatPosition } from './words.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
 
+const JUST_A_VALUE =
+  'To get back only a value, leave the cluster running and skip the steps below: kv restore puts it back, and snapshot rehearse --shell reads it from a copy that can reach nothing';
+
 /** The screen of `snapshot restore`. `replayed` describes the log that is applied, if there is one. */
 export function* restoreLines(report: RestoreReport, style: Style, replayed: Iterable<string> = []): Lines {
   const { snapshot, into } = report;
@@ -59,7 +62,9 @@ function* remainingSteps(report: RestoreReport, style: Style): Lines {
     others.length === 0
       ? 'each other host of the old cluster'
       : `the ${others.length === 1 ? 'host' : 'hosts'} of ${listOf(others.map(({ name }) => name))}`;
-  yield* manualLines(`Before you start it, on ${hosts}:`, report.otherHosts, style);
+  yield* paragraphs(style, [['one value', JUST_A_VALUE]]);
+  const heading = `Only if it is to replace the old cluster, stop that before you start it. On ${hosts}:`;
+  yield* manualLines(heading, report.otherHosts, style);
   const guesses =
     endpoint === null
       ? 'Fill in its name, its address and an endpoint'

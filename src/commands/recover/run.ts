@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
-import { parseTime, repoRestoreFlags } from '../../cli/data/flags.ts';
+import { repoRestoreFlags } from '../../cli/data/flags.ts';
+import { parseTime } from '../../cli/flags/time.ts';
 import { readEdgeRows, replayLines } from '../../cli/data/replay.ts';
 import { flagsIn, givenFlags, splitCommas, textFlag, withJoinedLists } from '../../cli/flags/common.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';

@@ -17,7 +17,6 @@ import {
 import { withShownTime } from '../../engine/operations/snapshot/age.ts';
 import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
-import { ClockDoubtError } from '../../engine/operations/replay/clock-doubt.ts';
 import { DOUBTS } from '../../engine/operations/replay/proof.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
@@ -30,12 +29,10 @@ import {
   sourceFlags,
   targetFlags,
 } from '../../cli/data/flags.ts';
-import { type EdgeRow, planFromFlags, readEdgeRows, replayLines } from '../../cli/data/replay.ts';
+import { type EdgeRow, planFromFlags, readEdgeRows, replayLines, suggestTargets } from '../../cli/data/replay.ts';
 import { refuseRepositoryWithLog } from '../../engine/operations/replay/repository-as-source.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import type { FetchedBackup } from '../../engine/workflows/repository/fetch.ts';
-import { RewoundError } from '../../engine/workflows/repository/rewound.ts';
-import { ShortfallError } from '../../engine/workflows/repository/shortfall.ts';
 import { explainDenial } from '../../engine/system/denial.ts';
 
 type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
@@ -43,7 +40,8 @@ type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
 export default class SnapshotRestore extends ChangeCommand<Executed<RestoreData>> {
   static override summary = 'Restore a snapshot into a new data directory';
   static override description = `Creates the data directory of a one-member cluster with new ids. To restore all hosts
-in one step, use recover run with --snapshot or --repo instead. The command accepts snapshots of etcd, Consul, Nomad,
+in one step, use recover run with --snapshot or --repo instead. For one lost value, use kv restore or snapshot rehearse
+--shell. The command accepts snapshots of etcd, Consul, Nomad,
 Vault and the embedded engine, which may be compressed with gzip or zip. It needs no unseal keys. You unseal a restored
 Vault afterwards with its original keys or its original auto-unseal.
 
@@ -108,13 +106,8 @@ hosts.`;
       overrides: [...overrides],
     }).catch((error: unknown) => {
       const given = withFlags(preview, { override: [...overrides] });
-      if (error instanceof ShortfallError)
-        throw withPartialResult(error, { data: null, next: [withFlags(given, error.flags)] });
-      if (error instanceof ClockDoubtError || error instanceof RewoundError) {
-        const next = error.targets.map((target) => withFlags(given, { before: undefined, ...target }));
-        throw withPartialResult(error, { data: null, next });
-      }
-      if (!(error instanceof RefusedError) || !DOUBTS.some((rule) => rule === error.rule)) throw error;
+      if (!(error instanceof RefusedError) || !DOUBTS.some((rule) => rule === error.rule))
+        throw suggestTargets(error, given);
       const alone = withFlags(given, {
         replay: undefined,
         ...(flags.repo === undefined && { until: undefined, before: undefined }),

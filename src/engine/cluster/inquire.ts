@@ -58,7 +58,7 @@ export function describeProduct({ name, title, membership, recovery, data }: Pro
     learnsNewAddresses: membership.learnsNewAddresses,
     recognisesDefaults: recovery.holdsOnlyDefaults !== null,
     recognisesOwnCommands: recovery.foundsWithoutRevision,
-    restoresKeys: data?.loadKeyRules != null,
+    restoresKeys: data !== null,
     forcingCutsLog: recovery.forcingCutsLog,
   };
 }

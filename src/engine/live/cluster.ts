@@ -3,6 +3,7 @@ import type { Finding } from '../model/finding.ts';
 import type { KvEvent, KvRead, KvWatchOptions, KvExpectation, KvSwapped, KvWritten } from '../model/kv.ts';
 import type { LogIndex, MemberId, Term, MembershipChange } from '../model/raft.ts';
 import type { AlarmKind, LeaderView, LiveMember, MemberList } from './member-list.ts';
+import type { ObjectAccess } from './objects.ts';
 import type { RegistryCounts } from '../model/registry-counts.ts';
 
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
@@ -274,6 +275,8 @@ export interface LiveCluster {
   hasUsers?(options: CallOptions): Promise<boolean>;
   /** @throws {UsageError} When the cluster does not run a key-value store. */
   kv(): KvAccess;
+  /** What `kv restore` puts back into a cluster that has no `kv`. Null if it has. */
+  objects?(): ObjectAccess | null;
   /** Where a drill writes on a cluster that has no `kv`. */
   drillKeyStore?(): DrillKeyStore;
   /** Where the lock is kept on a cluster that has no `kv`. Null if it is kept there. */

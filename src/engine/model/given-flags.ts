@@ -24,7 +24,7 @@ const HOSTS = ['host', 'container', 'statefulset'];
 const CLUSTER = [...HOSTS, 'endpoint', 'lab', 'profile'];
 const CREDENTIALS = ['cacert', 'cert', 'key', 'tls-server-name', 'token-file'];
 /** Each of these says what to read or write, in place of a repository. */
-const OTHER_SOURCES = ['snapshot', 'source', 'replay', 'log', 'o', 'output', 'case'];
+const OTHER_SOURCES = ['snapshot', 'source', 'replay', 'log', 'o', 'output', 'case', 'undo'];
 const POINT = ['before', 'until', 'timeline'];
 const OF_THIS_MACHINE = [
   'encryption-key-file',
@@ -36,6 +36,8 @@ const OF_THIS_MACHINE = [
 ];
 /** The operator's commands that may hold keys. */
 const MAY_HOLD_KEYS = ['unseal-command', 'encryption-key-command'];
+/** Such a command holds none if it is only the path of a script. */
+const SCRIPT = /^(?:\.{1,2}\/[\w./-]+|\/[\w./-]+\.\w+)$/;
 const SHELL_COMMANDS = /^(?:check$|hook-|service-)/;
 /** What `<(…)` turns into. It is gone when this command has ended. */
 const PIPE = /^\/(?:dev|proc\/self)\/fd\/\d+$/;
@@ -127,7 +129,9 @@ function keepBackup(draft: Draft): void {
   const { id, flags, given } = draft;
   if (!draft.hasArgs && !draft.has(...OTHER_SOURCES)) draft.keep('repo');
   if (draft.has('repo') && flags['repo'] === given.flags['repo']) {
-    draft.keep('identity', 'recipient');
+    draft.keep('identity');
+    // The recipient of a journal is not that of a repository.
+    if ((id === 'kv restore') === (given.id === 'kv restore')) draft.keep('recipient');
     // A point that was chosen for a look at old data must not turn a recovery into a rewind.
     if ((id !== 'recover run' || given.id === id) && !draft.has(...POINT)) draft.keep(...POINT);
   }
@@ -150,7 +154,9 @@ function listHostOptions(flags: Flags, given: Flags): string[] {
 function withoutSecrets(flags: Flags, given: Given): Flags {
   const hide = (name: string, value: unknown): unknown => {
     if (typeof value !== 'string' || ![given.flags[name]].flat().includes(value)) return value;
-    const holdsSecret = MAY_HOLD_KEYS.includes(name) || (SHELL_COMMANDS.test(name) && hideSecrets(value) !== value);
+    const holdsSecret =
+      (MAY_HOLD_KEYS.includes(name) && !SCRIPT.test(value)) ||
+      (SHELL_COMMANDS.test(name) && hideSecrets(value) !== value);
     // A runbook is asked to store the operator's commands.
     if (holdsSecret && given.id !== 'runbook render') return { unquoted: '<command>' };
     return PIPE.test(value) ? { unquoted: '<file>' } : value;

@@ -62,7 +62,7 @@ export interface Product {
 
 /** What the commands that get data back need. */
 export interface ProductData {
-  /** Null if the product has no plain keys. */
+  /** Null if the product has no plain keys. `kv restore` then reads `LiveCluster.objects` of a copy. */
   readonly loadKeyRules: (() => Promise<KeyRules>) | null;
   loadReplayRules(): Promise<ReplayRules>;
   /** @param ask Asks over a new connection, for a product that has no cheaper way. */

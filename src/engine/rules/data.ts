@@ -21,6 +21,20 @@ export const REPLAYING = {
       cause: 'The namespace is still being deleted, so Kubernetes would delete what is put back into it.',
       remedy: 'Wait until it is gone.',
     },
+    'no-recipient': {
+      cause:
+        '`kv restore --overwrite` would replace a secret, a variable or a job that the cluster does not keep as an earlier version, and the journal may not hold it in the clear.',
+      remedy: 'Give a public age key with `--recipient`. The undo then takes `--identity`.',
+    },
+    'token-not-in-backup': {
+      cause: 'The copy of Vault does not accept the token, which is newer than the backup or has expired.',
+      remedy:
+        'Name an older token with `--copy-token-file`, or let `--unseal-command` log in to the copy and write that file.',
+    },
+    'job-rejected': {
+      cause: 'Nomad would not register the job from the backup, for example because its node pool is gone.',
+      remedy: 'Create what it lacks, or read the job with `snapshot rehearse --shell` and change it.',
+    },
     'log-gap': {
       cause:
         'An entry between the snapshot and the target is missing or damaged in every source, or the target is in a period that the repository does not cover.',
@@ -99,7 +113,7 @@ export const REPOSITORY = {
       remedy: 'Stop it, or add `--standby` to take over when it fails.',
     },
     'wrong-key': {
-      cause: 'The backup is encrypted, and no identity that opens it was given.',
+      cause: 'The backup, or the journal of `kv restore`, is encrypted, and no identity that opens it was given.',
       remedy: 'Name the file with the private key in `--identity`.',
     },
     'no-good-backup': {

@@ -69,3 +69,27 @@ class ValueBuilder implements JsonHandler {
     return decoded ?? '';
   }
 }
+
+/** Writes the keys of objects in order, so that equal values have equal texts. */
+export function writeExactJson(value: ExactJson): string {
+  if (typeof value === 'bigint') return String(value);
+  if (Array.isArray(value)) return `[${value.map(writeExactJson).join(',')}]`;
+  if (!isJsonObject(value)) return JSON.stringify(value);
+  const members = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
+  return `{${members.map(([key, inner]) => `${JSON.stringify(key)}:${writeExactJson(inner)}`).join(',')}}`;
+}
+
+const STRING_OR_MARK = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]/g;
+
+/** Returns the text of one member of a valid JSON object, with every number as it is written there. */
+export function sliceMember(text: string, name: string): string | undefined {
+  let [depth, previous, start] = [0, '', -1];
+  for (const { 0: token, index } of text.matchAll(STRING_OR_MARK)) {
+    if (depth === 1 && start >= 0 && (token === ',' || token === '}')) return text.slice(start, index).trim();
+    if (depth === 1 && token === ':' && previous === JSON.stringify(name)) start = index + 1;
+    if (token === '{' || token === '[') depth++;
+    if (token === '}' || token === ']') depth--;
+    previous = token;
+  }
+  return undefined;
+}

@@ -7,11 +7,14 @@ import { type History, HistoryReader, isInDoubt } from './history.ts';
 import type { KeySources, Selection } from './key-sources.ts';
 import type { KeyChange } from './ledger.ts';
 import type { ServerOptions } from './replayed-state.ts';
+import type { KeptValue } from './values.ts';
 
 /** The version of a key that would be put back. Moments count the entries and revisions that changed selected keys. */
 export interface Candidate {
   readonly change: KeyChange;
   readonly object: StoredObject | null;
+  /** See `FoundObject.attachment`. */
+  readonly attachment?: KeptValue;
   /** When the key was created, as far as the sources show. */
   readonly createdAt: number;
   /** Whether the sources show a delete of the key before this version. */
@@ -129,7 +132,7 @@ function isSameMoment(change: KeyChange, other: KeyChange | undefined): boolean 
 export function findDeletedEarlier(
   all: readonly Candidate[],
   absent: ReadonlySet<Candidate>,
-  rules: KeyRules,
+  rules: Pick<KeyRules, 'objects'>,
 ): Set<Candidate> {
   const lasting = all.filter(({ change }) => change.content?.lease === null);
   const AFTER_SOURCES = Number.MAX_SAFE_INTEGER;
@@ -168,7 +171,7 @@ function commonFolder(a: Key, b: Key): Key {
 }
 
 /** Namespaces and definitions come first, and each owner is directly followed by its dependants. */
-export function orderCandidates(candidates: readonly Candidate[], rules: KeyRules): Candidate[] {
+export function orderCandidates(candidates: readonly Candidate[], rules: Pick<KeyRules, 'objects'>): Candidate[] {
   const rank = ({ change }: Candidate): number =>
     ['namespace', 'definition', 'object'].indexOf(rules.objects?.locate(change.key)?.role ?? 'object');
   const sorted = candidates.toSorted((a, b) => rank(a) - rank(b) || (a.change.key < b.change.key ? -1 : 1));

@@ -57,7 +57,24 @@ export interface TargetState {
   readonly asOf: StateAsOf;
 }
 
-/** @throws {UsageError} If the product has no plain keys. @throws {RefusedError} `other-history`, `bad-snapshot`. */
+/** The sources are of a product whose data only its server can read. */
+export class NeedsServerError extends UsageError {
+  /** The first snapshot among them, if there is one. */
+  readonly snapshot: string | undefined;
+
+  constructor(
+    readonly product: Product,
+    sources: Pick<Sources, 'snapshots' | 'members'>,
+  ) {
+    super(
+      `${chooseTitle(product, sources)} has no plain keys that could be read without its server`,
+      'kv restore puts back what was lost, and snapshot rehearse --shell lets you read it. Both use a copy that can reach nothing, while the cluster goes on serving',
+    );
+    this.snapshot = sources.snapshots[0]?.report.path;
+  }
+}
+
+/** @throws {NeedsServerError} @throws {RefusedError} `other-history`, `bad-snapshot`. */
 export async function openKeySources(words: readonly string[], options: SourceOptions): Promise<KeySources> {
   return combineSources(await openSourcesWithDamage(words, options), null, options);
 }
@@ -75,11 +92,7 @@ export async function combineSources(
     others.damagedFiles.map((file) => file.product),
   );
   const rules = await product.data.loadKeyRules?.();
-  if (rules === undefined)
-    throw new UsageError(
-      `${chooseTitle(product, sources)} has no plain keys that could be read without its server`,
-      'inspect log shows its entries, and snapshot restore --replay builds a copy at an earlier one',
-    );
+  if (rules === undefined) throw new NeedsServerError(product, sources);
   const replayRules = await product.data.loadReplayRules();
   const { stream, findings: unproven } = mergeSources(sources, replayRules, repository?.shipped, stored);
   const findings = [...sources.findings, ...(repository?.findings ?? []), ...unproven];

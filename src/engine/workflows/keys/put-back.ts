@@ -1,16 +1,13 @@
-import { type Key, type KeyRules, keyToBytes } from '../../disk/keys.ts';
-import type { KvAccess, LiveCluster } from '../../live/cluster.ts';
+import { type KeyRules, keyToBytes, toKey } from '../../disk/keys.ts';
+import type { ObjectAccess, ObjectPlace } from '../../live/objects.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
-import type { Progress } from '../../model/reading.ts';
-import { STORES } from '../../products/index.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { type Candidate, findDeletedEarlier, orderCandidates } from './candidates.ts';
-import type { Intent, JournalCluster, PutBackJournal } from './journal.ts';
-import type { KeySources } from './key-sources.ts';
+import type { Intent, PutBackJournal } from './journal.ts';
+import { CALL_MS, type CurrentKey, keyName, readKey, READS_AT_ONCE, type Target } from './target.ts';
 import { digestValue, type KeptValue, ValueStore } from './values.ts';
-import { RefusedError, UsageError } from '../../errors.ts';
-import { isDenied } from '../../live/failures.ts';
+import { RefusedError } from '../../errors.ts';
 import { sleep } from '../../system/wait.ts';
 
 /** By default, etcd takes 128 operations and 1.5 MiB in one transaction. */
@@ -19,8 +16,6 @@ const BATCH_BYTES = 1 << 20;
 const WAVE_PAUSE_MS = 2000;
 /** The controllers of Kubernetes react within moments, except for that of namespaces, which waits five seconds. */
 const SETTLE_MS = 6000;
-const CALL_MS = 15_000;
-const READS_AT_ONCE = 16;
 
 /** Only `create` and `overwrite` change the cluster. docs/guide/5-get-data-back.md explains the others. */
 export type PutBackAction =
@@ -32,69 +27,35 @@ export type PutBackAction =
   | 'deleted-earlier'
   | 'being-deleted'
   | 'unproven'
+  | 'no-place'
   | 'gone';
 
 export interface PlannedKey {
   readonly candidate: Candidate;
   action: PutBackAction;
   /** What an overwrite replaces. */
-  readonly replaced?: { readonly revision: number; readonly value: KeptValue; readonly flags: string | undefined };
+  readonly replaced?: {
+    readonly revision: number;
+    readonly value: KeptValue;
+    readonly flags: string | undefined;
+    /** Set if the cluster keeps that revision, so that the journal need not. */
+    readonly isKept: boolean;
+  };
 }
 
 export interface PutBackChoices {
   readonly overwrite: boolean;
   readonly include: readonly string[];
   readonly overrides: readonly string[];
+  /** Whether the journal can encrypt a secret that is replaced. */
+  readonly hasRecipient: boolean;
 }
 
-/** The running cluster that gets the keys. */
-export interface Target extends JournalCluster {
-  readonly kv: KvAccess;
-  /** Empty if the operator's credentials may not read them. */
-  readonly memberIds: readonly string[];
-  readonly progress?: Progress;
-}
-
-export async function openTarget(cluster: LiveCluster, progress: Progress): Promise<Target> {
-  const kv = cluster.kv();
-  const list = await cluster.memberList({ timeoutMs: CALL_MS }).catch((error: unknown) => {
-    if (isDenied(error)) return null;
-    throw error;
-  });
-  const memberIds = list?.members.map(({ id }) => id) ?? [];
-  return { kv, product: cluster.kind, clusterId: list?.clusterId ?? null, memberIds, progress };
-}
-
-/**
- * Reports a source that is known to be of another cluster, as it is after a restore.
- * @throws {UsageError} For another product.
- */
-export function checkTarget({ product, snapshots, members, repository }: KeySources, target: Target): Finding[] {
-  if (product.name !== target.product)
-    throw new UsageError(
-      `the sources hold data of ${product.title}, and the cluster is ${target.product}`,
-      'Check the endpoint',
-    );
-  const origins = [
-    ...snapshots.map((snapshot) => ({
-      path: snapshot.report.path,
-      // All members may have been replaced since the oldest snapshot of a repository.
-      ...(snapshot === repository?.snapshot
-        ? { clusterId: repository.clusterId, voters: repository.members }
-        : { clusterId: snapshot.origin.clusterId ?? null, voters: snapshot.report.confState?.voters ?? [] }),
-    })),
-    ...members.map(({ reading: { report } }) => ({ ...report, voters: report.confState?.voters ?? [] })),
-  ];
-  // Where servers draw their ids at random, the id of a cluster is only its name, such as dc1.
-  const isName = STORES.some(({ traits }) => traits.hasRandomIdsIn.includes(product.name));
-  const stranger = origins.find(
-    ({ clusterId, voters }) =>
-      (clusterId !== null && clusterId !== target.clusterId) ||
-      ((clusterId === null || isName) && voters.length > 0 && !voters.some((id) => target.memberIds.includes(id))),
-  );
-  if (stranger === undefined || target.clusterId === null) return [];
-  const fix = 'That is expected if the cluster was restored since. Otherwise check the endpoint';
-  return [finding('other-cluster', 'warn', `${stranger.path} is of another cluster than ${target.clusterId}`, { fix })];
+export interface PutBackSource {
+  readonly rules: Pick<KeyRules, 'objects'>;
+  readonly candidates: readonly Candidate[];
+  /** The mounts or namespaces that the candidates need. */
+  readonly places: readonly ObjectPlace[];
 }
 
 function isWritten({ action }: Pick<PlannedKey, 'action'>): boolean {
@@ -103,19 +64,20 @@ function isWritten({ action }: Pick<PlannedKey, 'action'>): boolean {
 
 /**
  * Compares the candidates with the running cluster, and changes nothing.
- * @throws {RefusedError} `namespace-terminating`.
+ * @throws {RefusedError} `namespace-terminating`, `no-recipient`, or as `ObjectAccess.review`.
  */
 export async function planPutBack(
-  { rules }: KeySources,
-  candidates: readonly Candidate[],
+  { rules, candidates, places }: PutBackSource,
   target: Target,
   choices: PutBackChoices,
 ): Promise<{ keys: PlannedKey[]; findings: Finding[] }> {
   const values = new ValueStore();
   const absent = new Set<Candidate>();
   const terminating: string[] = [];
+  const missing = await findMissingPlaces(places, target);
   async function planKey(candidate: Candidate): Promise<PlannedKey> {
     const { key } = candidate.change;
+    if (missing.keys.has(key)) return { candidate, action: 'no-place' };
     const current = await readKey(target, key);
     const { found, flags } = current;
     const action = chooseAction(candidate, current, choices);
@@ -125,7 +87,12 @@ export async function planPutBack(
       if (deletedAt !== null) terminating.push(name ?? key);
     }
     if (found === null || action !== 'overwrite') return { candidate, action };
-    return { candidate, action, replaced: { revision: found.revision, value: values.keep(found.value), flags } };
+    const isKept = (await target.objects?.keepsRevision(keyName(key), found.revision)) ?? false;
+    return {
+      candidate,
+      action,
+      replaced: { revision: found.revision, value: values.keep(found.value), flags, isKept },
+    };
   }
   const keys: PlannedKey[] = [];
   for await (const planned of inParallel(orderCandidates(candidates, rules), READS_AT_ONCE, planKey)) {
@@ -145,11 +112,37 @@ export async function planPutBack(
       `the namespace ${showList(terminating)} is still being deleted, and so is anything that is put into it`,
       'Wait until it is gone, and run this again. If its controller is stopped, add --override namespace-terminating',
     );
-  return { keys, findings: warnOfControllers(keys) };
+  const effects =
+    target.objects === null ? warnOfControllers(keys) : await reviewObjects(keys, target.objects, choices);
+  return { keys, findings: [...missing.findings, ...effects] };
 }
 
-/** What the running cluster holds for a key. */
-type CurrentKey = Awaited<ReturnType<KvAccess['get']>>;
+async function findMissingPlaces(places: readonly ObjectPlace[], { objects }: Target) {
+  const checked = await Promise.all(places.map(async (place) => (await objects?.checkPlace(place)) ?? null));
+  return {
+    keys: new Set(places.flatMap(({ keys }, at) => (checked[at] === null ? [] : keys.map(toKey)))),
+    findings: checked.filter((each) => each !== null),
+  };
+}
+
+function reviewObjects(keys: readonly PlannedKey[], objects: ObjectAccess, { hasRecipient }: PutBackChoices) {
+  const written = keys.filter(isWritten);
+  const unkept = written.filter(({ replaced }) => replaced?.isKept === false).length;
+  if (unkept > 0 && !hasRecipient)
+    throw new RefusedError(
+      'no-recipient',
+      `--overwrite would replace ${counted(unkept, 'value')} that the cluster is not known to keep, and the journal may hold such a value only encrypted`,
+      'Add --recipient with a public age key. age-keygen -o key.txt makes one, and the undo then takes --identity key.txt',
+    );
+  const changes = written.map(({ candidate: { change }, action }) => ({
+    key: keyName(change.key),
+    get value() {
+      return (change.content?.value as KeptValue).read();
+    },
+    isNew: action === 'create',
+  }));
+  return objects.review(changes, 'restore');
+}
 
 function chooseAction(
   { change, object }: Candidate,
@@ -168,10 +161,6 @@ function chooseAction(
 
 function isPresent({ content }: Candidate['change'], { found, flags }: CurrentKey): boolean {
   return found !== null && digestValue(found.value) === content?.value?.digest && flags === content.flags;
-}
-
-function readKey({ kv }: Target, key: Key): Promise<CurrentKey> {
-  return kv.get(keyToBytes(key), { level: { kind: 'linearizable' }, timeoutMs: CALL_MS });
 }
 
 /** The reasons for which Kubernetes may delete an object again. */
@@ -208,7 +197,11 @@ export async function putBack(keys: readonly PlannedKey[], target: Target, journ
 }
 
 /** Reads the written keys again, and marks those that somebody has deleted since, or has begun to delete. */
-export async function markGone(keys: readonly PlannedKey[], target: Target, { objects }: KeyRules): Promise<void> {
+export async function markGone(
+  keys: readonly PlannedKey[],
+  target: Target,
+  { objects }: PutBackSource['rules'],
+): Promise<void> {
   const written = keys.filter(isWritten);
   if (written.some(({ candidate }) => candidate.object != null)) {
     target.progress?.(0, 0, 'waiting for the controllers to react');
@@ -250,12 +243,13 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
     const batch = due
       .slice(done, done + BATCH_KEYS)
       .filter((each, at) => (bytes += sizeOf(each)) <= BATCH_BYTES || at === 0);
-    journal.begin(batch.map(toIntent));
-    const changes = batch.map(({ candidate: { change }, replaced }) => ({
+    await journal.begin(batch.map(toIntent));
+    const changes = batch.map(({ candidate: { change, attachment }, replaced }) => ({
       key: keyToBytes(change.key),
       revision: replaced?.revision ?? 0,
       value: (change.content?.value as KeptValue).read(),
       flags: change.content?.flags,
+      ...(target.objects && { expected: replaced?.value.read(), attachment: attachment?.read() }),
     }));
     const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS });
     journal.end(revisions);
@@ -270,28 +264,10 @@ function toIntent({ candidate: { change }, replaced }: PlannedKey): Intent {
     key: change.key,
     digest: change.content?.value?.digest ?? '',
     replaced:
-      replaced === undefined ? null : { value: replaced.value.read().toString('base64'), flags: replaced.flags },
+      replaced === undefined
+        ? null
+        : replaced.isKept
+          ? { revision: replaced.revision }
+          : { value: replaced.value.read().toString('base64'), flags: replaced.flags },
   };
-}
-
-/** `changed` keys were written by somebody else since they were put back, and are left as they are. */
-export type UndoAction = 'delete' | 'revert' | 'undone' | 'changed';
-
-/** Takes back the writes of a journal, the last one first. Without `act`, it only reports what it would do. */
-export async function undoPutBack(journal: PutBackJournal, target: Target, act: boolean) {
-  const results: { key: Key; action: UndoAction }[] = [];
-  for (const { key, digest, replaced, revision } of journal.writes().toReversed()) {
-    const { found } = await readKey(target, key);
-    const value = replaced && Buffer.from(replaced.value, 'base64');
-    // If the run was interrupted before it had the answer, only the value shows whose write it is.
-    let isOurs =
-      found !== null && digestValue(found.value) === digest && (revision ?? found.revision) === found.revision;
-    if (isOurs && act) {
-      const change = { key: keyToBytes(key), revision: found?.revision ?? 0, value, flags: replaced?.flags };
-      isOurs = (await target.kv.changeIf([change], { timeoutMs: CALL_MS }))[0] !== null;
-    }
-    const isAsBefore = found === null || value === null ? found === value : value.equals(found.value);
-    results.push({ key, action: isOurs ? (value === null ? 'delete' : 'revert') : isAsBefore ? 'undone' : 'changed' });
-  }
-  return results;
 }

@@ -28,12 +28,16 @@ export async function encryptTo(recipients: readonly string[]): Promise<Transfor
  * @param identityFile As `age-keygen` writes it.
  * @throws {RefusedError} `wrong-key`. The returned function does so too, and must be given only verified content.
  */
-export async function decryptWith(identityFile: string | undefined, recipients: readonly string[]): Promise<Transform> {
+export async function decryptWith(
+  identityFile: string | undefined,
+  recipients: readonly string[],
+  what = 'the backup',
+): Promise<Transform> {
   if (recipients.length === 0) return UNCHANGED;
   const wrongKey = (problem: string): RefusedError =>
     new RefusedError(
       'wrong-key',
-      `the backup is encrypted to ${recipients.join(', ')}, and ${problem}`,
+      `${what} is encrypted to ${recipients.join(', ')}, and ${problem}`,
       'Name the file with the matching private key: --identity <file>',
     );
   if (identityFile === undefined) throw wrongKey('no private key was given');

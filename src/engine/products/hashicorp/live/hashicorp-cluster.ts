@@ -29,7 +29,8 @@ import { isDenied, refusalHint, unlessFailed, unlessRejected } from '../../../li
 import { Patience } from '../../../live/patience.ts';
 import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { ConsulKv } from './consul-kv.ts';
+import type { ObjectAccess } from '../../../live/objects.ts';
+import { type Ask, ConsulKv } from './consul-kv.ts';
 import { CUBBYHOLE, NomadVariables, VaultSecrets } from './drill-keys.ts';
 import { Contacts, isRunning, isUnreported } from './contacts.ts';
 import { findFailingFollowers } from './confirm-followers.ts';
@@ -43,6 +44,8 @@ import {
   type Effect,
 } from './failures.ts';
 import { NomadLock } from './nomad-lock.ts';
+import { NomadObjects } from './nomad-objects.ts';
+import { VaultObjects } from './vault-objects.ts';
 import { findActiveNode, isOpenBao } from './openbao.ts';
 import { compareReplicas } from './replicas.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
@@ -334,8 +337,14 @@ export class HashicorpCluster implements LiveCluster {
       return new ConsulKv((what, path, request, effect, also) => this.askAny(what, path, request, effect, also));
     throw new UsageError(
       `${this.product.title} has no key-value store that this tool can write to`,
-      'kv commands work on etcd, Consul and the embedded engine',
+      `Use its own client. To bring back what was lost, use ${commandText('kv restore')}, or read it with ${commandText('snapshot rehearse')} --shell`,
     );
+  }
+
+  objects(): ObjectAccess | null {
+    const ask: Ask = (...call) => this.askAny(...call);
+    if (this.kind === 'nomad') return new NomadObjects(ask, this.named.scope?.region ?? null);
+    return this.kind === 'vault' ? new VaultObjects(ask) : null;
   }
 
   drillKeyStore(): DrillKeyStore {

@@ -1,0 +1,88 @@
+// Data that only its own server can read, such as secrets and jobs. It is read from a copy, and written to a cluster.
+import type { Finding } from '../model/finding.ts';
+import type { KvFound } from '../model/kv.ts';
+import type { LogIndex } from '../model/raft.ts';
+import type { CallOptions, ConditionalChange, KvAttributes } from './cluster.ts';
+
+export interface ObjectSelection {
+  readonly prefix?: string | undefined;
+  readonly namespace?: string | undefined;
+  readonly jobs?: readonly string[] | undefined;
+}
+
+export interface FoundObject {
+  /** Its name on screens and in the journal. */
+  readonly key: string;
+  /** Equal objects have equal bytes. */
+  readonly value: Uint8Array;
+  /** Null if the product does not number its versions. */
+  readonly version: number | null;
+  /** What is written with it and is not compared, such as the metadata of a secret or the source of a job. */
+  readonly attachment?: Uint8Array | undefined;
+  readonly isLeased?: boolean;
+}
+
+/** What a search has met besides the objects. */
+export interface SearchNotes {
+  /** The selected objects of which only a deletion mark is left. `at` is null if that has no time. */
+  readonly deleted: readonly { readonly key: string; readonly at: string | null }[];
+  /** The mounts or namespaces of the objects. */
+  readonly places: readonly ObjectPlace[];
+  readonly findings: readonly Finding[];
+}
+
+export interface ObjectPlace {
+  readonly name: string;
+  /** The kind of a mount. */
+  readonly version?: number;
+  readonly keys: readonly string[];
+}
+
+export interface ObjectChange extends ConditionalChange {
+  /** The value that the key must still have. It takes the place of the revision where that is always 0. */
+  readonly expected?: Uint8Array | undefined;
+  readonly attachment?: Uint8Array | undefined;
+}
+
+/** The calls with which keys are put back. */
+export interface KeyWriter {
+  get(
+    key: Uint8Array,
+    options: CallOptions & { readonly level: { readonly kind: 'linearizable' } },
+  ): Promise<{ readonly found: KvFound | null } & KvAttributes>;
+  /** Returns the revision of each change, or null if its key has changed meanwhile. */
+  changeIf(changes: readonly ObjectChange[], options: CallOptions): Promise<(number | null)[]>;
+}
+
+export interface ClusterIdentity {
+  readonly clusterId: string | null;
+  /** The ids or the addresses of the members, as far as the caller may read them. */
+  readonly memberIds: readonly string[];
+}
+
+export interface PlannedObject {
+  readonly key: string;
+  /** Null for a removal. */
+  readonly value: Uint8Array | null;
+  readonly isNew: boolean;
+}
+
+/** No error of these calls repeats a value. */
+export interface ObjectAccess extends KeyWriter {
+  /** Needs no right. */
+  identify(): Promise<ClusterIdentity>;
+  /** @throws {UsageError} If the selection makes no sense for this product. */
+  checkSelection(selection: ObjectSelection): void;
+  /** Is called on a copy. What that has written after entry `upTo` is its own work, and is left out. */
+  search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void): Promise<SearchNotes>;
+  /** Returns an error if this cluster lacks the place. */
+  checkPlace(place: ObjectPlace): Promise<Finding | null>;
+  /** Says what the changes will set off, and changes nothing. @throws {RefusedError} `not-authorized`. */
+  review(changes: readonly PlannedObject[], purpose: 'restore' | 'undo'): Promise<Finding[]>;
+  /** Whether the cluster is known to keep this revision when the next one is written. */
+  keepsRevision(key: string, revision: number): Promise<boolean>;
+  /** Null if that revision is gone. */
+  readRevision(key: string, revision: number): Promise<Uint8Array | null>;
+  /** What the changes so far could not do, although their values were written. */
+  readonly shortfalls: readonly Finding[];
+}

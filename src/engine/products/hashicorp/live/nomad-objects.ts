@@ -1,0 +1,281 @@
+// Finds variables and jobs in a copy of Nomad, and puts them back. Keys read `variable shop/app/db` and `job shop/web`.
+import { z } from 'zod';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { type ExactJsonObject, isJsonObject, parseExactJson, writeExactJson } from '../../../formats/json/exact.ts';
+import { KeysUnavailableError } from '../../../live/failures.ts';
+import type {
+  ClusterIdentity,
+  FoundObject,
+  ObjectAccess,
+  ObjectChange,
+  ObjectPlace,
+  ObjectSelection,
+  PlannedObject,
+} from '../../../live/objects.ts';
+import { formatCommand, shellCommand } from '../../../model/command.ts';
+import { type Finding, finding } from '../../../model/finding.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
+import { showList } from '../../../model/measure-words.ts';
+import type { LogIndex } from '../../../model/raft.ts';
+import { retry } from '../../../system/wait.ts';
+import { APIS, CONFIGURATION, parseAnswer, parseAs } from './api.ts';
+import type { Ask } from './consul-kv.ts';
+import { errorText, toForeignAnswer, toHttpFailure } from './failures.ts';
+import { describeEffect, toSpecification } from './nomad-jobs.ts';
+import {
+  type Answer,
+  callFor,
+  callForEach,
+  DENIED,
+  encodePath,
+  MISSING,
+  type ObjectCall,
+  toText,
+} from './object-calls.ts';
+
+const CONFLICT = 409;
+/** Nomad rejects a job with either status, depending on its version and on the reason. */
+const REJECTED = [400, 500];
+const PAGE = 2000;
+/** A new leader decrypts its keyring in the background. */
+const KEYRING_MS = 10_000;
+
+const TEXTS = z.array(z.string());
+const VARIABLE_NAMES = z.array(z.object({ Namespace: z.string(), Path: z.string() })).nullable();
+const JOB_NAMES = z.array(z.object({ Namespace: z.string(), ID: z.string() })).nullable();
+
+interface Name {
+  readonly kind: 'variable' | 'job';
+  readonly namespace: string;
+  readonly path: string;
+}
+
+export class NomadObjects implements ObjectAccess {
+  readonly shortfalls = [];
+
+  /** @param region The one that the operator has named. */
+  constructor(
+    private readonly ask: Ask,
+    private readonly region: string | null,
+  ) {}
+
+  async identify(): Promise<ClusterIdentity> {
+    const tryGet = (path: string) => callFor(this.ask, 'identity', path, { also: [DENIED] });
+    const { identity, configuration, anonymous } = APIS.nomad;
+    const [members, regions, servers, peers] = await Promise.all([
+      tryGet(identity[0].path),
+      tryGet('/v1/regions'),
+      tryGet(configuration),
+      tryGet(anonymous.path),
+    ]);
+    const [only, ...others] = parseAs(TEXTS, regions) ?? [];
+    const own = this.region ?? identity[0].read(parseAnswer(members.body)) ?? (others.length === 0 ? only : undefined);
+    // A narrow token gets only the addresses of the servers.
+    const ids = parseAs(CONFIGURATION, servers)?.servers?.map(({ id }) => id);
+    return { clusterId: own ?? 'nomad', memberIds: ids ?? parseAs(TEXTS, peers) ?? [] };
+  }
+
+  checkSelection({ namespace, jobs = [] }: ObjectSelection): void {
+    if (namespace === '' || jobs.includes(''))
+      throw new UsageError(`--${namespace === '' ? 'namespace' : 'job'} is empty`, 'Give a name');
+  }
+
+  async search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void) {
+    const { prefix, namespace = '*', jobs = [] } = selection;
+    const variables =
+      prefix === undefined && jobs.length > 0 ? [] : await this.list('vars', VARIABLE_NAMES, namespace, prefix ?? '');
+    const names = variables.map(({ Namespace, Path }): Name => ({
+      kind: 'variable',
+      namespace: Namespace,
+      path: Path,
+    }));
+    const findings: Finding[] = [];
+    for (const id of new Set(jobs)) {
+      const found = (await this.list('jobs', JOB_NAMES, namespace, id)).filter(({ ID }) => ID === id);
+      names.push(...found.map(({ Namespace }): Name => ({ kind: 'job', namespace: Namespace, path: id })));
+      if (found.length === 0) findings.push(finding('job-not-in-backup', 'error', `this state has no job ${id}`));
+    }
+    const places = new Map<string, string[]>();
+    await callForEach(names, async (name) => {
+      const object = await (name.kind === 'job' ? this.findJob(name, upTo ?? Infinity) : this.findVariable(name));
+      if (object === null) return;
+      if (places.get(name.namespace)?.push(object.key) === undefined) places.set(name.namespace, [object.key]);
+      visit(object);
+    });
+    return { deleted: [], places: Array.from(places, ([name, keys]) => ({ name, keys })), findings };
+  }
+
+  /** A token that may not see the namespace finds out with its write. */
+  async checkPlace({ name }: ObjectPlace): Promise<Finding | null> {
+    const path = `/v1/namespace/${encodeURIComponent(name)}`;
+    if ((await callFor(this.ask, `namespace ${name}`, path, { also: [DENIED, MISSING] })).status !== MISSING)
+      return null;
+    return finding('namespace-missing', 'error', `the cluster has no namespace ${name}`, {
+      fix: `Create it, and run this again: ${formatCommand(shellCommand('nomad', 'namespace', 'apply', name))}`,
+    });
+  }
+
+  async get(key: Uint8Array) {
+    const name = parseName(toText(key));
+    const stored = await this.read(name);
+    if (stored === null) return { found: null };
+    return { found: toFound(name, stored), isLeased: isJsonObject(stored['Lock']) };
+  }
+
+  /** Variables come first, because the tasks of a job may need them. */
+  async changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
+    const revisions = new Map<ObjectChange, number | null>();
+    for (const kind of ['variable', 'job'])
+      await callForEach(changes, async (change) => {
+        const name = parseName(toText(change.key));
+        if (name.kind !== kind) return;
+        revisions.set(
+          change,
+          await (kind === 'job' ? this.changeJob(name, change) : this.changeVariable(name, change)),
+        );
+      });
+    return changes.map((change) => revisions.get(change) ?? null);
+  }
+
+  async review(changes: readonly PlannedObject[]): Promise<Finding[]> {
+    const jobs = changes
+      .filter(({ key }) => parseName(key).kind === 'job')
+      .map((job) => ({ ...job, ...parseName(job.key) }));
+    for (const { path } of jobs) {
+      const namespaces = jobs.flatMap((job) => (job.path === path && job.isNew ? [job.namespace] : []));
+      if (namespaces.length > 1)
+        throw new UsageError(
+          `the job ${path} is missing from the namespaces ${showList(namespaces)}`,
+          'Say which one you mean with --namespace',
+        );
+    }
+    return callForEach(jobs, async (job) => {
+      const { key, value, isNew } = job;
+      if (value === null) return finding('job-stopped', 'warn', `the ${key} will be purged, which stops its tasks`);
+      const body = `{"Job":${toText(value)}}`;
+      // A plan checks the rights and the job as a registration does, and stores nothing.
+      const plan = await this.call('write', job, { method: 'POST', body, isQuestion: true, also: REJECTED }, '/plan');
+      if (REJECTED.includes(plan.status))
+        throw new RefusedError(
+          'job-rejected',
+          `the cluster would reject the ${key}: ${errorText(plan.body)}`,
+          'Create what it lacks, or read the job with snapshot rehearse --shell and change it',
+        );
+      const effect = describeEffect(parseExactJson(toText(value)) as ExactJsonObject, isNew);
+      return finding('job-scheduled', 'warn', `the ${key} ${effect}`);
+    });
+  }
+
+  /** The versions of a job go when it is purged, and a variable has none. */
+  async keepsRevision(): Promise<boolean> {
+    return false;
+  }
+
+  async readRevision(): Promise<null> {
+    return null;
+  }
+
+  private async list<T>(kind: string, schema: z.ZodType<T[] | null>, namespace: string, prefix: string): Promise<T[]> {
+    const rows: T[] = [];
+    for (let next_token = ''; ;) {
+      const query = new URLSearchParams({ namespace, prefix, per_page: String(PAGE), next_token });
+      const answer = await callFor(this.ask, `list the ${kind}`, `/v1/${kind}?${query.toString()}`);
+      const page = schema.safeParse(tryParseJson(answer.body));
+      if (!page.success) throw toForeignAnswer(kind, answer.endpoint, APIS.nomad);
+      rows.push(...(page.data ?? []));
+      next_token = String(answer.headers['x-nomad-nexttoken'] ?? '');
+      if (next_token === '') return rows;
+    }
+  }
+
+  private async findVariable(name: Name): Promise<FoundObject | null> {
+    const retryOn = (error: unknown): boolean => error instanceof KeysUnavailableError;
+    const stored = await retry(() => this.read(name), { timeoutMs: KEYRING_MS, retryOn });
+    if (stored === null) return null;
+    const { value } = toFound(name, stored);
+    return { key: toKey(name), value, version: null, isLeased: isJsonObject(stored['Lock']) };
+  }
+
+  /** A copy reverts a deployment that is overdue, so its newest version may not be that of the backup. */
+  private async findJob(name: Name, upTo: LogIndex): Promise<FoundObject | null> {
+    let job = await this.read(name);
+    if (job !== null && Number(job['JobModifyIndex']) > upTo) {
+      const versions = parseObject(await this.call('read', name, {}, '/versions'))['Versions'];
+      const all = Array.isArray(versions) ? versions.filter(isJsonObject) : [];
+      job = all.find((each) => Number(each['JobModifyIndex']) <= upTo) ?? null;
+    }
+    if (job === null) return null;
+    const version = Number(job['Version']);
+    const source = await this.call('read', name, { also: [MISSING] }, '/submission', `&version=${version}`);
+    const attachment = source.status === MISSING ? undefined : Buffer.from(source.body);
+    return { key: toKey(name), value: toSpecification(job), version, attachment };
+  }
+
+  private async read(name: Name): Promise<ExactJsonObject | null> {
+    const answer = await this.call('read', name, { also: [MISSING] });
+    return answer.status === MISSING ? null : parseObject(answer);
+  }
+
+  private async changeVariable(name: Name, { revision, value }: ObjectChange): Promise<number | null> {
+    const call: ObjectCall =
+      value === null ? { method: 'DELETE' } : { method: 'PUT', body: `{"Items":${toText(value)}}` };
+    const verb = value === null ? 'delete' : 'write';
+    const answer = await this.call(verb, name, { ...call, also: [CONFLICT] }, '', `&cas=${revision}`);
+    if (answer.status === CONFLICT) return null;
+    return value === null ? revision : Number(parseObject(answer)['ModifyIndex']);
+  }
+
+  private async changeJob(name: Name, { revision, value, attachment }: ObjectChange): Promise<number | null> {
+    if (value === null) {
+      // A purge has no check-and-set.
+      if (Number((await this.read(name))?.['JobModifyIndex']) !== revision) return null;
+      await this.call('delete', name, { method: 'DELETE' }, '', '&purge=true');
+      return revision;
+    }
+    const source = attachment === undefined ? '' : `,"Submission":${toText(attachment)}`;
+    const body = `{"Job":${toText(value)},"EnforceIndex":true,"JobModifyIndex":${revision}${source}}`;
+    const answer = await this.call('write', name, { method: 'POST', body, also: REJECTED });
+    if (!REJECTED.includes(answer.status)) return Number(parseObject(answer)['JobModifyIndex']);
+    if (/Enforcing job modify index/.test(answer.body)) return null;
+    throw toHttpFailure(answer, `write the ${toKey(name)}`, APIS.nomad, 'possible');
+  }
+
+  private call(verb: Verb, name: Name, call: ObjectCall, part = '', query = ''): Promise<Answer> {
+    const { kind, namespace, path } = name;
+    const route = kind === 'job' ? `job/${encodeURIComponent(path)}` : `var/${encodePath(path)}`;
+    const url = `/v1/${route}${part}?namespace=${encodeURIComponent(namespace)}${query}`;
+    return callFor(this.ask, `${verb} the ${toKey(name)}`, url, { ...call, right: describeRight(verb, name) });
+  }
+}
+
+type Verb = 'read' | 'write' | 'delete';
+
+function describeRight(verb: Verb, { kind, namespace, path }: Name): string {
+  const rule =
+    kind === 'job'
+      ? `capabilities = ["${verb === 'read' ? 'read-job' : 'submit-job'}"]`
+      : `variables { path "${path}" { capabilities = ["${verb === 'delete' ? 'destroy' : verb}"] } }`;
+  return `namespace "${namespace}" { ${rule} }`;
+}
+
+function toKey({ kind, namespace, path }: Name): string {
+  return `${kind} ${namespace}/${path}`;
+}
+
+function parseName(key: string): Name {
+  const [, kind, namespace = '', path = ''] = /^(variable|job) ([^/]+)\/(.+)$/s.exec(key) ?? [];
+  if (kind === undefined) throw new UsageError(`${key} is neither a variable nor a job`, 'Name another journal');
+  return { kind: kind as Name['kind'], namespace, path };
+}
+
+function toFound({ kind }: Name, stored: ExactJsonObject) {
+  return kind === 'job'
+    ? { value: toSpecification(stored), revision: Number(stored['JobModifyIndex']) }
+    : { value: Buffer.from(writeExactJson(stored['Items'] ?? {})), revision: Number(stored['ModifyIndex']) };
+}
+
+function parseObject({ body, endpoint }: Answer): ExactJsonObject {
+  const parsed = parseExactJson(body);
+  if (isJsonObject(parsed)) return parsed;
+  throw toForeignAnswer('', endpoint, APIS.nomad);
+}

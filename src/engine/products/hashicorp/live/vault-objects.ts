@@ -1,0 +1,255 @@
+// Finds KV secrets in a copy of Vault, and puts them back. A token needs rights only on their own paths.
+import { z } from 'zod';
+import { RefusedError, UsageError } from '../../../errors.ts';
+import { isDenied } from '../../../live/failures.ts';
+import type {
+  ClusterIdentity,
+  FoundObject,
+  ObjectAccess,
+  ObjectChange,
+  ObjectPlace,
+  ObjectSelection,
+  PlannedObject,
+  SearchNotes,
+} from '../../../live/objects.ts';
+import { formatCommand, shellCommand } from '../../../model/command.ts';
+import { type Finding, finding } from '../../../model/finding.ts';
+import { tryParseJson } from '../../../model/is-record.ts';
+import { counted, showList } from '../../../model/measure-words.ts';
+import { APIS, parseAnswer } from './api.ts';
+import type { Ask } from './consul-kv.ts';
+import { toForeignAnswer } from './failures.ts';
+import { callFor, callForEach, DENIED, encodePath, lacksRight, MISSING, toText } from './object-calls.ts';
+import { KvMount, type KvSettings, type Secret } from './vault-kv.ts';
+
+const MOUNTS = '/v1/sys/internal/ui/mounts';
+/** `sys/health` tells the state of a standby by its status. */
+const STANDBY = [429, 472, 473];
+const PATHS_PER_QUESTION = 500;
+
+const MOUNT = z.object({
+  data: z.object({
+    path: z.string().endsWith('/'),
+    type: z.string(),
+    options: z.object({ version: z.string().optional() }).nullish(),
+  }),
+});
+const CAPABILITIES = z.object({ data: z.record(z.string(), z.array(z.string())) });
+
+export class VaultObjects implements ObjectAccess {
+  private readonly mounts: KvMount[] = [];
+  private readonly mountSettings = new Map<KvMount, Promise<KvSettings | null>>();
+  private readonly withoutMetadata: string[] = [];
+
+  constructor(private readonly ask: Ask) {}
+
+  get shortfalls(): Finding[] {
+    if (this.withoutMetadata.length === 0) return [];
+    const message = `the token may not write the custom metadata and the settings of ${showList(this.withoutMetadata)}`;
+    const fix = 'Read them with snapshot rehearse --shell, and set them with vault kv metadata put';
+    return [finding('metadata-not-restored', 'warn', message, { fix })];
+  }
+
+  async identify(): Promise<ClusterIdentity> {
+    const [{ path, read }] = APIS.vault.identity;
+    const { body } = await callFor(this.ask, 'identity', path, { also: STANDBY });
+    return { clusterId: read(parseAnswer(body)), memberIds: [] };
+  }
+
+  checkSelection({ prefix, namespace, jobs }: ObjectSelection): void {
+    const hint = 'Give --prefix with the path of a secret or a folder, as vault kv get takes it';
+    if (namespace !== undefined || jobs !== undefined)
+      throw new UsageError(`--${jobs === undefined ? 'namespace' : 'job'} selects nothing in Vault`, hint);
+    const parts = toPath(prefix).replace(/\/$/, '').split('/');
+    if (parts.some((part) => ['', '.', '..'].includes(part)))
+      throw new UsageError(`--prefix "${prefix}" is not a path below a mount`, hint);
+  }
+
+  async search({ prefix }: ObjectSelection, _upTo: unknown, visit: (object: FoundObject) => void) {
+    const path = toPath(prefix);
+    const mount = await this.findMount(path);
+    if (mount === null) return this.explainNoMount(path);
+    const { keys, findings } = await listSecrets(mount, path);
+    const found: string[] = [];
+    const deleted: SearchNotes['deleted'][number][] = [];
+    await callForEach(keys, async (key) => {
+      const secret = await mount.read(key);
+      if (secret.data === null) return void (secret.version > 0 && deleted.push({ key, at: secret.deletedAt }));
+      const attachment = mount.version === 1 ? undefined : describeMetadata(secret, await mount.readSettings(key));
+      found.push(key);
+      visit({ key, value: Buffer.from(secret.data), version: secret.version || null, attachment });
+    });
+    const places = found.length === 0 ? [] : [{ name: mount.path, version: mount.version, keys: found }];
+    return { deleted, places, findings };
+  }
+
+  async checkPlace({ name, version = 1, keys: [key = name] }: ObjectPlace): Promise<Finding | null> {
+    if ((await this.findMount(key)) !== null) return null;
+    if (!(await new KvMount(this.ask, name, version).isUnmounted(key))) throw unknownMount(key);
+    const enable = formatCommand(
+      shellCommand('vault', 'secrets', 'enable', `-path=${name}`, `-version=${version}`, 'kv'),
+    );
+    return finding('mount-missing', 'error', `the cluster has no mount ${name}`, {
+      fix: `Create it, and run this again: ${enable}`,
+    });
+  }
+
+  async get(bytes: Uint8Array) {
+    const key = toText(bytes);
+    const { data, version } = await (await this.requireMount(key)).read(key);
+    return { found: data === null ? null : { value: Buffer.from(data), revision: version } };
+  }
+
+  changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
+    return callForEach(changes, (change) => this.change(change));
+  }
+
+  async review(changes: readonly PlannedObject[], purpose: 'restore' | 'undo'): Promise<Finding[]> {
+    if (purpose === 'undo') return [];
+    const planned = await callForEach(changes, async ({ key, isNew }) => ({
+      key,
+      isNew,
+      mount: await this.requireMount(key),
+    }));
+    for (let at = 0; at < planned.length; at += PATHS_PER_QUESTION)
+      await this.requireRights(planned.slice(at, at + PATHS_PER_QUESTION));
+    const unguarded = planned.filter(({ mount }) => mount.version === 1).length;
+    const message = `KV version 1 has no check-and-set, so ${counted(unguarded, 'secret is', 'secrets are')} read just before the write`;
+    return unguarded === 0
+      ? []
+      : [finding('no-check-and-set', 'warn', message, { fix: 'Stop other writers meanwhile' })];
+  }
+
+  /** Vault keeps the larger of the two numbers of versions, and 10 if neither is set. */
+  async keepsRevision(key: string, revision: number): Promise<boolean> {
+    const mount = await this.requireMount(key);
+    if (mount.version === 1 || (await mount.read(key, revision)).deletedAt !== null) return false;
+    if (!this.mountSettings.has(mount)) this.mountSettings.set(mount, mount.readSettings());
+    const settings = [await mount.readSettings(key), await this.mountSettings.get(mount)];
+    const most = Math.max(...settings.map((each) => each?.max_versions ?? 0));
+    if (most > 0 || !settings.includes(null)) return most !== 1;
+    // The last write would have removed the version before it, if only one were kept.
+    return revision > 1 && (await mount.read(key, revision - 1)).version > 0;
+  }
+
+  async readRevision(key: string, revision: number): Promise<Uint8Array | null> {
+    const mount = await this.requireMount(key);
+    const { data } = mount.version === 1 ? { data: null } : await mount.read(key, revision);
+    return data === null ? null : Buffer.from(data);
+  }
+
+  private async change({ key: bytes, revision, value, expected, attachment }: ObjectChange): Promise<number | null> {
+    const key = toText(bytes);
+    const mount = await this.requireMount(key);
+    // A deleted secret still has a version, which the write has to name.
+    const now = await mount.read(key);
+    if (now.data !== (expected === undefined ? null : toText(expected))) return null;
+    if (now.data !== null && now.version !== revision) return null;
+    if (value === null) return mount.delete(key, now.version).then(() => now.version);
+    const written = await mount.write(key, toText(value), now.version);
+    const hadNoMetadata = mount.version !== 1 && written === 1;
+    if (hadNoMetadata && attachment !== undefined && !(await mount.writeMetadata(key, toText(attachment))))
+      this.withoutMetadata.push(key);
+    return written;
+  }
+
+  /** A token without the default policy may not ask. The write then shows its rights. */
+  private async requireRights(planned: readonly (Omit<PlannedObject, 'value'> & { mount: KvMount })[]): Promise<void> {
+    const paths = planned.map(({ key, mount }) => mount.route('data', key));
+    const call = { method: 'POST', body: JSON.stringify({ paths }), isQuestion: true, also: [DENIED] } as const;
+    const { body } = await callFor(this.ask, 'rights', '/v1/sys/capabilities-self', call);
+    const granted = CAPABILITIES.safeParse(tryParseJson(body)).data?.data ?? {};
+    await callForEach(planned, async ({ key, mount, isNew }) => {
+      const route = mount.route('data', key);
+      const has = (capability: string) =>
+        granted[route]?.some((each) => each === capability || each === 'root') ?? true;
+      if (has('create') && has('update')) return;
+      const needed = isNew && (await mount.read(key)).version === 0 ? 'create' : 'update';
+      if (!has(needed))
+        throw lacksRight(`the token may not write ${key}`, `path "${route}" { capabilities = ["${needed}"] }`);
+    });
+  }
+
+  /** Null if there is none, or the token has no right in it. Vault gives the same answer for both. */
+  private async findMount(path: string): Promise<KvMount | null> {
+    const known = this.mounts.find((mount) => `${path}/`.startsWith(mount.path));
+    if (known !== undefined) return known;
+    const what = `find the mount of ${path}`;
+    const answer = await callFor(this.ask, what, `${MOUNTS}/${encodePath(path)}`, { also: [DENIED, MISSING] });
+    if (answer.status !== 200) return null;
+    const found = MOUNT.safeParse(tryParseJson(answer.body)).data?.data;
+    if (found === undefined) throw toForeignAnswer(what, answer.endpoint, APIS.vault);
+    // In another engine, even a read can have an effect.
+    if (!['kv', 'generic'].includes(found.type))
+      throw new UsageError(
+        `${found.path} is a mount of the type ${found.type}, and not of KV secrets`,
+        'To read anything else from the backup, use snapshot rehearse --shell',
+      );
+    const mount = new KvMount(this.ask, found.path, found.options?.version === '2' ? 2 : 1);
+    this.mounts.push(mount);
+    return mount;
+  }
+
+  private async requireMount(key: string): Promise<KvMount> {
+    const mount = await this.findMount(key);
+    if (mount === null) throw unknownMount(key);
+    return mount;
+  }
+
+  /** The list of mounts needs no right, so it is denied only to a token that is not valid. */
+  private async explainNoMount(path: string): Promise<SearchNotes> {
+    if ((await callFor(this.ask, 'try the token', MOUNTS, { also: [DENIED] })).status === DENIED)
+      throw new RefusedError(
+        'token-not-in-backup',
+        'the backup does not know this token, or it has expired there',
+        'Name a token that is older than the backup with --copy-token-file. That file is read after --unseal-command, which can log in to the copy and write it',
+      );
+    const message = `the backup has no mount at ${path}, or the token has no right in it there`;
+    return { deleted: [], places: [], findings: [finding('mount-not-in-backup', 'warn', message)] };
+  }
+}
+
+function toPath(prefix = ''): string {
+  return prefix.replace(/^\/+/, '');
+}
+
+function unknownMount(key: string): RefusedError {
+  return lacksRight(`the cluster has no mount at ${key}, or the token has no right in it`, `rights on ${key}`);
+}
+
+/** A path names a secret, a folder or both, and a narrow token may be allowed only one of them. */
+async function listSecrets(mount: KvMount, path: string): Promise<{ keys: string[]; findings: Finding[] }> {
+  const folder = path.endsWith('/') ? path : `${path}/`;
+  const denial = (error: unknown): RefusedError => {
+    if (isDenied(error)) return error;
+    throw error;
+  };
+  const own = folder === path || folder === mount.path ? null : await mount.read(path).catch(denial);
+  const isReadable = own !== null && !(own instanceof RefusedError);
+  const names = await mount.list(folder).catch(denial);
+  if (names instanceof RefusedError) {
+    if (!isReadable) throw own ?? names;
+    const message = `the token may not list ${folder}, so no secret below that is selected`;
+    return { keys: [path], findings: [finding('not-listed', own.data === null ? 'warn' : 'info', message)] };
+  }
+  if (own instanceof RefusedError && names.length === 0) throw own;
+  const keys = isReadable ? [path] : [];
+  for (let level = names.map((name) => folder + name); level.length > 0;) {
+    for (const name of level) if (!name.endsWith('/')) keys.push(name);
+    const folders = level.filter((name) => name.endsWith('/'));
+    level = (await callForEach(folders, async (each) => (await mount.list(each)).map((name) => each + name))).flat();
+  }
+  return { keys, findings: [] };
+}
+
+/** The request that sets the metadata of a secret again. Undefined if all of it is the default. */
+function describeMetadata({ customMetadata }: Secret, settings: KvSettings | null): Uint8Array | undefined {
+  const { max_versions = 0, cas_required = false, delete_version_after = '0s' } = settings ?? {};
+  const body = {
+    ...(Object.keys(customMetadata ?? {}).length > 0 && { custom_metadata: customMetadata }),
+    ...(max_versions > 0 && { max_versions }),
+    ...(cas_required && { cas_required }),
+    ...(delete_version_after !== '0s' && { delete_version_after }),
+  };
+  return Object.keys(body).length === 0 ? undefined : Buffer.from(JSON.stringify(body));
+}

@@ -1,0 +1,73 @@
+// Finds what is to be put back by asking a contained copy, for the products whose data only their server can read.
+import { toKey } from '../../disk/keys.ts';
+import { InspectorError } from '../../errors.ts';
+import type { ObjectSelection, SearchNotes } from '../../live/objects.ts';
+import {
+  type ContainedCopy,
+  type ContainedCopyOptions,
+  withContainedCopy,
+} from '../../operations/rehearse/contained-copy.ts';
+import type { Candidate } from './candidates.ts';
+import { checkProduct, type Origin, type Target } from './target.ts';
+import { ValueStore } from './values.ts';
+
+export interface CopyRequest extends ContainedCopyOptions {
+  readonly selection: ObjectSelection;
+  /** Replaces the token of the options. It is called once the copy is unsealed. */
+  readonly readCopyToken?: (() => string | null) | undefined;
+}
+
+export interface CopyCandidates extends SearchNotes, Pick<ContainedCopy, 'asOf'> {
+  readonly candidates: readonly Candidate[];
+  readonly origin: Origin;
+}
+
+/** The copy has ended when this returns, so it never runs while the cluster is changed. */
+export function findInCopy(request: CopyRequest, target: Target): Promise<CopyCandidates> {
+  return withContainedCopy({ ...request, checkProduct: (product) => checkProduct(product, target) }, (copy) =>
+    searchCopy(copy, request, target).catch((error: unknown) => {
+      if (error instanceof InspectorError) error.message += ' (in the copy of the backup)';
+      throw error;
+    }),
+  );
+}
+
+async function searchCopy(copy: ContainedCopy, request: CopyRequest, target: Target): Promise<CopyCandidates> {
+  const { product, connection, snapshot, asOf } = copy;
+  const { selection, readCopyToken, progress } = request;
+  checkProduct(product, target);
+  const cluster = await product.connect({ ...connection, ...(readCopyToken && { token: readCopyToken() }) });
+  try {
+    const objects = cluster.objects?.();
+    if (objects == null) throw new RangeError(`${product.title} has no objects`);
+    const values = new ValueStore();
+    const candidates: Candidate[] = [];
+    const notes = await objects.search(selection, asOf.index, ({ key, value, version, attachment, isLeased }) => {
+      candidates.push({
+        change: {
+          key: toKey(key),
+          content: { value: values.keep(value), lease: isLeased === true ? 'lock' : null },
+          source: version === null ? 'the backup' : `version ${version} in the backup`,
+          revision: version,
+          index: null,
+          position: asOf.index ?? 0,
+          user: null,
+          outcome: 'stored',
+        },
+        ...(attachment && { attachment: values.keep(attachment) }),
+        object: null,
+        createdAt: 0,
+        isRecreated: false,
+        doomedAt: null,
+        deletedAt: null,
+      });
+      progress?.(0, 0, `${candidates.length} keys read from the copy`);
+    });
+    // A name from the settings is that of the copy, and not of its original.
+    const clusterId = product.data?.clusterIdFrom === 'data' ? (await objects.identify()).clusterId : null;
+    const voters = (snapshot.confState?.voters ?? []).flatMap((id) => [id, ...(snapshot.peerAddresses?.[id] ?? [])]);
+    return { ...notes, candidates, asOf, origin: { path: request.file, clusterId, voters } };
+  } finally {
+    await cluster.close();
+  }
+}

@@ -1,0 +1,178 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { until } from '../../helpers/lab.ts';
+import { BackedUpServer, SECRET } from './objects.ts';
+
+const OLD = { password: `${SECRET}-old`, user: 'shop' };
+const NEW = { password: `${SECRET}-new` };
+
+const jobFile = (id, namespace, count) => `job "${id}" {
+  namespace = "${namespace}"
+  update { auto_revert = true }
+  group "app" {
+    count = ${count}
+    scaling { max = 9 }
+    network {
+      port "http" {}
+    }
+    service {
+      provider = "nomad"
+      port = "http"
+    }
+    task "run" {
+      driver = "exec"
+      config {
+        command = "/bin/true"
+        args = ["1"]
+      }
+      env { PASSWORD = "${SECRET}" }
+      template {
+        data = "{{ 1 }}"
+        destination = "local/one"
+        change_mode = "signal"
+        change_signal = "SIGHUP"
+      }
+    }
+  }
+}`;
+
+describe('live: kv restore for Nomad', function () {
+  this.timeout(240_000);
+  const nomad = new BackedUpServer('nomad');
+  const put = (path, namespace, Items) => nomad.call('PUT', `var/${path}?namespace=${namespace}`, { Items });
+  const get = async (path, namespace) => (await nomad.call('GET', `var/${path}?namespace=${namespace}`))?.Items ?? null;
+  const getJob = (id, namespace = 'shop') => nomad.call('GET', `job/${id}?namespace=${namespace}`);
+  const client = (words, input) =>
+    execFileSync(nomad.binary, words, {
+      input,
+      stdio: 'pipe',
+      env: { NOMAD_ADDR: nomad.servers.endpoints[0], NOMAD_TOKEN: nomad.servers.token },
+    });
+  const submit = (id, namespace, count = 2) => client(['job', 'run', '-detach', '-'], jobFile(id, namespace, count));
+  let point;
+
+  async function createToken(name, Rules) {
+    await nomad.call('POST', `acl/policy/${name}`, { Name: name, Rules });
+    nomad.keepToken(name, (await nomad.call('POST', 'acl/token', { Type: 'client', Policies: [name] })).SecretID);
+  }
+
+  before(async () => {
+    for (const Name of ['shop', 'dropped']) await nomad.call('POST', `namespace/${Name}`, { Name });
+    await until('a keyring', () => put('app/deleted', 'default', OLD).catch(() => null), 30_000);
+    for (const path of ['app/deleted', 'app/overwritten', 'app/kept', 'narrow']) await put(path, 'shop', OLD);
+    await put('lost', 'dropped', OLD);
+    const jobs = [
+      ['web', 'shop'],
+      ['twin', 'shop'],
+      ['twin', 'default'],
+    ];
+    for (const [id, namespace] of [...jobs, ['web-2', 'shop']]) submit(id, namespace);
+    point = await nomad.moment();
+
+    for (const [path, namespace] of [
+      ['app/deleted', 'default'],
+      ['app/deleted', 'shop'],
+      ['narrow', 'shop'],
+      ['lost', 'dropped'],
+    ])
+      await nomad.call('DELETE', `var/${path}?namespace=${namespace}`);
+    await put('app/overwritten', 'shop', NEW);
+    for (const [id, namespace] of jobs) await nomad.call('DELETE', `job/${id}?namespace=${namespace}&purge=true`);
+    submit('web-2', 'shop', 5);
+    await nomad.call('DELETE', 'namespace/dropped');
+    await nomad.shipped();
+  });
+
+  describe('main journey', () => {
+    it('brings back variables of any namespace and a purged job, and undoes that', async () => {
+      const preview = nomad.restore(['--prefix', 'app/', '--job', 'web', '--before', point]);
+      assert.deepEqual(preview.actions, {
+        'job shop/web': 'create',
+        'variable default/app/deleted': 'create',
+        'variable shop/app/deleted': 'create',
+        'variable shop/app/kept': 'present',
+        'variable shop/app/overwritten': 'conflict',
+      });
+      assert.deepEqual(
+        preview.findings.map(({ message }) => message),
+        ['the job shop/web will be scheduled, and its tasks will start'],
+      );
+      assert.equal(await getJob('web'), null);
+
+      const done = nomad.type(preview.next[0]);
+      assert.deepEqual([await get('app/deleted', 'default'), await get('app/deleted', 'shop')], [OLD, OLD]);
+      assert.deepEqual(await get('app/overwritten', 'shop'), NEW);
+      assert.equal((await getJob('web')).TaskGroups[0].Tasks[0].Env.PASSWORD, SECRET);
+      const { Source } = await nomad.call('GET', 'job/web/submission?namespace=shop&version=0');
+      assert.equal(Source, jobFile('web', 'shop', 2));
+      const again = nomad.type(preview.next[0]);
+      assert.deepEqual([again.data.state, again.actions['job shop/web']], ['unchanged', 'present']);
+
+      await put('app/deleted', 'default', NEW);
+      const undo = nomad.type(done.next[0]);
+      assert.deepEqual(undo.rules, ['job-stopped']);
+      nomad.type(undo.next[0]);
+      assert.deepEqual(
+        [await getJob('web'), await get('app/deleted', 'shop'), await get('app/deleted', 'default')],
+        [null, null, NEW],
+      );
+    });
+  });
+
+  it('replaces a variable and a job only with --recipient', async () => {
+    const words = [
+      '--prefix',
+      'app/over',
+      '--job',
+      'web-2',
+      '--before',
+      point,
+      '--overwrite',
+      '--execute',
+      '--confirm',
+      'global',
+    ];
+    const read = async () => [await get('app/overwritten', 'shop'), (await getJob('web-2')).TaskGroups[0].Count];
+    assert.deepEqual(nomad.restore(words, 4).rules, ['no-recipient']);
+    const { journal } = nomad.restore([...words, '--recipient', nomad.recipient]).data;
+    assert.deepEqual(await read(), [OLD, 2]);
+    const undo = ['--identity', nomad.at('key.txt'), '--execute'];
+    nomad.undo(journal, undo);
+    assert.deepEqual(await read(), [NEW, 5]);
+    assert.deepEqual(Object.values(nomad.undo(journal, undo).actions), ['undone', 'undone']);
+  });
+
+  it('asks which namespace is meant if a job is missing from several', async () => {
+    const words = ['--job', 'twin', '--before', point, '--execute'];
+    assert.match(nomad.restore(words, 2).error.hint, /--namespace/);
+    nomad.restore([...words, '--namespace', 'shop']);
+    assert.deepEqual([(await getJob('twin')).ID, await getJob('twin', 'default')], ['twin', null]);
+  });
+
+  it('needs rights on just the variable, and can continue once a missing one is given', async () => {
+    const rules = (may) => `namespace "shop" { variables { path "narrow" { capabilities = ${JSON.stringify(may)} } } }`;
+    await createToken('narrow', rules(['read']));
+    const denied = nomad.restore(['--prefix', 'narrow', '--before', point, '--execute'], 8, 'narrow');
+    assert.ok(denied.error.hint.includes(rules(['write'])), denied.error.hint);
+    await nomad.call('POST', 'acl/policy/narrow', { Name: 'narrow', Rules: rules(['read', 'write', 'destroy']) });
+    const done = nomad.type(denied.next[0]);
+    assert.deepEqual([done.rules, await get('narrow', 'shop')], [[], OLD]);
+    nomad.type(`${done.next[0]} --execute`);
+    assert.equal(await get('narrow', 'shop'), null);
+  });
+
+  it('says that a namespace is missing, with the command that creates it', async () => {
+    const words = ['--namespace', 'dropped', '--before', point, '--execute'];
+    const { actions, findings } = nomad.restore(words, 3);
+    assert.deepEqual(actions, { 'variable dropped/lost': 'no-place' });
+    client(findings[0].fix.split(': nomad ')[1].split(' '));
+    nomad.restore(words);
+    assert.deepEqual(await get('lost', 'dropped'), OLD);
+  });
+
+  it('leads from the newest state to --before', () => {
+    const { rules, next } = nomad.restore(['--job', 'web'], 3);
+    assert.ok(rules.includes('no-keys'));
+    assert.deepEqual(nomad.type(next.at(-1).replace('<time>', point)).actions, { 'job shop/web': 'create' });
+  });
+});
