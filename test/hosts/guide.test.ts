@@ -148,7 +148,13 @@ describe('the guide, on three hosts with etcd', function () {
     await remove('/config/');
     assert.deepEqual(await bed().readAll(1), {});
     assert.match(await reader.type(GUIDE.readme, /kv restore/), /\/config\/database/);
-    for (const command of [/sudo tar/, /inspect history/, /kv restore/, /kv restore.*--execute/, /restore.*--replay/])
+    for (const command of [
+      /sudo tar/,
+      /inspect history/,
+      /kv restore.*copy/,
+      /kv restore.*--execute/,
+      /restore.*--replay/,
+    ])
       await reader.type(GUIDE.getDataBack, command);
     await assertWhole();
   });

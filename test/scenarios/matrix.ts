@@ -21,7 +21,8 @@ export interface Row {
 const ALL = Object.keys(PRODUCTS) as ProductName[];
 const NO_SEAL = 'Only Vault has a seal.';
 const WITHOUT_SEAL = { etcd: NO_SEAL, consul: NO_SEAL, nomad: NO_SEAL, native: NO_SEAL };
-const NO_KEYS = 'Nomad and Vault have no plain key-value store. Use their own clients for variables and secrets.';
+const NO_KEYS =
+  'Nomad and Vault have no plain key-value store. Use their own clients for variables and secrets, and `kv restore` to bring those back.';
 
 /** One cluster of each product goes through these in order. The first needs the older build, and the last leaves two members. */
 export const MATRIX = {

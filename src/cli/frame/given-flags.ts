@@ -4,7 +4,9 @@ import { type ConnectionFlags, suggestGivenFlags } from '../../engine/model/comm
 const LISTS = ['endpoint', 'host', 'container'];
 const NAMES_CLUSTER = [...LISTS, 'statefulset', 'lab', 'profile'];
 
-type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw' | 'flags'>;
+type Parsed = Pick<Interfaces.ParserOutput<any, any, any>, 'argv' | 'raw'> & {
+  readonly flags?: Record<string, unknown>;
+};
 
 /**
  * Records the flags that the operator typed, without defaults, so that suggested commands repeat them.
@@ -21,7 +23,7 @@ export function noteGivenFlags(
   for (const token of raw)
     if (token.type === 'flag') typed.set(token.flag, [...(typed.get(token.flag) ?? []), token.input]);
   // A distance would mean another moment by the time that a suggested command is typed.
-  if (typed.has('before')) typed.set('before', [String(parsed['before'])]);
+  if (typeof parsed?.['before'] === 'string') typed.set('before', [parsed['before']]);
   const flags = Object.fromEntries(
     [...typed].map(([name, values]) => {
       if (own[name]?.type === 'boolean') return [name, true];

@@ -23,7 +23,8 @@ export const HIDDEN = z.object({
 const SEALED = z.object({ digestKey: z.string(), replaced: z.array(z.string().nullable()) });
 
 export type Hidden = z.output<typeof HIDDEN>;
-type HideDigest = (digest: string) => string;
+/** It takes the name of the key too, so that equal secrets do not show as such. */
+type HideDigest = (name: string, digest: string) => string;
 
 /** @param replaced In base64, the value that each write of a batch replaces, or null if none has to be kept. */
 export async function hideBatch(replaced: readonly (string | null)[], { token, recipients }: JournalKeys) {
@@ -39,7 +40,7 @@ export async function hideBatch(replaced: readonly (string | null)[], { token, r
     recipients: [...recipients],
     sealed: sealed?.toString('base64') ?? null,
   };
-  return { hidden, hideDigest: (digest: string) => sign(digestKey, digest) };
+  return { hidden, hideDigest: hideWith(digestKey) };
 }
 
 /**
@@ -52,7 +53,7 @@ export async function openBatch(
   { token, identity }: JournalKeys,
 ): Promise<{ hideDigest: HideDigest | null; replaced: readonly (string | null)[] }> {
   const toHide = (key: string | null | undefined): HideDigest | null =>
-    key && sign(key, '') === check ? (digest) => sign(key, digest) : null;
+    key && sign(key, '') === check ? hideWith(key) : null;
   const byToken = toHide(token && sign(token, salt));
   if (sealed === null || !(needsValues || (byToken === null && identity !== undefined)))
     return { hideDigest: byToken, replaced: [] };
@@ -60,6 +61,10 @@ export async function openBatch(
   const text = (await transformBytes(decrypt, Buffer.from(sealed, 'base64'))).toString();
   const content = SEALED.safeParse(tryParseJson(text)).data;
   return { hideDigest: toHide(content?.digestKey), replaced: content?.replaced ?? [] };
+}
+
+function hideWith(digestKey: string): HideDigest {
+  return (name, digest) => sign(digestKey, `${digest}${name}`);
 }
 
 function sign(key: string, text: string): string {

@@ -123,10 +123,10 @@ export class PutBackJournal {
   private async reveal(line: Writing): Promise<Omit<RecordedWrite, 'revision'>[]> {
     const { hideDigest, replaced: values } =
       line.hidden === undefined || this.secrecy === null
-        ? { hideDigest: (digest: string) => digest, replaced: [] }
+        ? { hideDigest: (_key: string, digest: string) => digest, replaced: [] }
         : await openBatch(line.hidden, hasSealed(line), this.secrecy);
     return line.keys.map(({ key, digest, replaced }, at) => {
-      const hasDigest = hideDigest && ((other: string) => hideDigest(other) === digest);
+      const hasDigest = hideDigest && ((other: string) => hideDigest(key, other) === digest);
       if (replaced !== 'sealed') return { key, hasDigest, replaced };
       const value = values[at];
       if (value == null) throw new CorruptDataError(this.file, 0, 'a replaced value is missing', NOT_A_JOURNAL.hint);
@@ -140,7 +140,7 @@ async function hide(intents: readonly Intent[], secrecy: JournalKeys): Promise<W
   const { hidden, hideDigest } = await hideBatch(values, secrecy);
   const keys = intents.map(({ key, digest, replaced }, at) => ({
     key,
-    digest: hideDigest(digest),
+    digest: hideDigest(key, digest),
     replaced: values[at] === null ? replaced : ('sealed' as const),
   }));
   return { event: 'writing', keys, hidden };
