@@ -35,8 +35,8 @@ export async function findFromCopy(flags: Values<typeof restoreKeyFlags>, run: C
   const { opened, target, preview, overrides, progress } = run;
   const { repo, source = [], prefix, namespace, job: jobs, scratch, 'copy-token-file': tokenFile } = flags;
   const selection = { prefix, namespace, jobs };
-  target.objects.checkSelection(selection);
   refuseOtherPart(target.product);
+  await target.objects.checkSelection(selection);
   const [binary, second] = flags.binary ?? [];
   if (second !== undefined) throw new UsageError('the copy is started with one program', 'Give --binary once');
   watchForKill();

@@ -20,6 +20,8 @@ export interface FoundObject {
   /** What is written with it and is not compared, such as the metadata of a secret or the source of a job. */
   readonly attachment?: Uint8Array | undefined;
   readonly isLeased?: boolean;
+  /** Set if it is written after the others, because it may need them. */
+  readonly isLast?: boolean;
 }
 
 /** What a search has met besides the objects. */
@@ -71,8 +73,8 @@ export interface PlannedObject {
 export interface ObjectAccess extends KeyWriter {
   /** Needs no right. */
   identify(): Promise<ClusterIdentity>;
-  /** @throws {UsageError} If the selection makes no sense for this product. */
-  checkSelection(selection: ObjectSelection): void;
+  /** Finds the obstacles that need no copy. @throws {UsageError} @throws {RefusedError} `not-authorized`. */
+  checkSelection(selection: ObjectSelection): Promise<void>;
   /** Is called on a copy. What that has written after entry `upTo` is its own work, and is left out. */
   search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void): Promise<SearchNotes>;
   /** Returns an error if this cluster lacks the place. */

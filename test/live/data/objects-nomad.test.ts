@@ -97,7 +97,7 @@ describe('live: kv restore for Nomad', function () {
         preview.findings.map(({ message }) => message),
         ['the job shop/web will be scheduled, and its tasks will start'],
       );
-      assert.equal(await getJob('web'), null);
+      assert.deepEqual([preview.data.keys.at(-1).key, await getJob('web')], ['job shop/web', null]);
 
       const done = nomad.type(preview.next[0]);
       assert.deepEqual([await get('app/deleted', 'default'), await get('app/deleted', 'shop')], [OLD, OLD]);

@@ -226,7 +226,23 @@ describe('live: kv restore for Vault', function () {
     }
   });
 
-  it('reads no other engine than KV', () => {
+  it('starts no copy for a bad path or token, and reads no other engine than KV', () => {
+    const unsealing = ['--unseal-command', `touch ${vault.at('asked')}`];
+    for (const [token, text] of [
+      ['empty', ''],
+      ['ended', 'hvs.ended'],
+    ]) {
+      vault.keepToken(token, text);
+      assert.deepEqual(vault.restore(['--prefix', 'secret/db', ...unsealing], 4, token).rules, ['not-authorized']);
+    }
+    for (const words of [
+      ['--prefix', 'secret/../sys'],
+      ['--prefix', '/'],
+      ['--job', 'web'],
+    ])
+      vault.restore([...words, ...unsealing], 2);
+    tool(vault.words(['--prefix', 'secret/db', ...unsealing]), 2, { VAULT_NAMESPACE: 'team' });
+    assert.ok(!fs.existsSync(vault.at('asked')));
     assert.match(vault.restore(['--prefix', 'sys/mounts', '--before', point], 2).error.message, /not of KV secrets/);
   });
 });

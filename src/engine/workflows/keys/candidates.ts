@@ -13,8 +13,9 @@ import type { KeptValue } from './values.ts';
 export interface Candidate {
   readonly change: KeyChange;
   readonly object: StoredObject | null;
-  /** See `FoundObject.attachment`. */
+  /** See `FoundObject`. */
   readonly attachment?: KeptValue;
+  readonly isLast?: boolean | undefined;
   /** When the key was created, as far as the sources show. */
   readonly createdAt: number;
   /** Whether the sources show a delete of the key before this version. */
@@ -172,8 +173,10 @@ function commonFolder(a: Key, b: Key): Key {
 
 /** Namespaces and definitions come first, and each owner is directly followed by its dependants. */
 export function orderCandidates(candidates: readonly Candidate[], rules: Pick<KeyRules, 'objects'>): Candidate[] {
-  const rank = ({ change }: Candidate): number =>
-    ['namespace', 'definition', 'object'].indexOf(rules.objects?.locate(change.key)?.role ?? 'object');
+  const rank = ({ change, isLast }: Candidate): number =>
+    ['namespace', 'definition', 'object', 'last'].indexOf(
+      isLast ? 'last' : (rules.objects?.locate(change.key)?.role ?? 'object'),
+    );
   const sorted = candidates.toSorted((a, b) => rank(a) - rank(b) || (a.change.key < b.change.key ? -1 : 1));
   const dependants = new Map(sorted.map(({ object }) => [object?.uid, [] as Candidate[]]));
   const missingOwners = new Map<Candidate, number>();

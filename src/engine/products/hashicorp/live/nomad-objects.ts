@@ -75,7 +75,7 @@ export class NomadObjects implements ObjectAccess {
     return { clusterId: own ?? 'nomad', memberIds: ids ?? parseAs(TEXTS, peers) ?? [] };
   }
 
-  checkSelection({ namespace, jobs = [] }: ObjectSelection): void {
+  async checkSelection({ namespace, jobs = [] }: ObjectSelection): Promise<void> {
     if (namespace === '' || jobs.includes(''))
       throw new UsageError(`--${namespace === '' ? 'namespace' : 'job'} is empty`, 'Give a name');
   }
@@ -208,7 +208,7 @@ export class NomadObjects implements ObjectAccess {
     const version = Number(job['Version']);
     const source = await this.call('read', name, { also: [MISSING] }, '/submission', `&version=${version}`);
     const attachment = source.status === MISSING ? undefined : Buffer.from(source.body);
-    return { key: toKey(name), value: toSpecification(job), version, attachment };
+    return { key: toKey(name), value: toSpecification(job), version, attachment, isLast: true };
   }
 
   private async read(name: Name): Promise<ExactJsonObject | null> {

@@ -25,6 +25,7 @@ import { KvMount, type KvSettings, type Secret } from './vault-kv.ts';
 const MOUNTS = '/v1/sys/internal/ui/mounts';
 /** `sys/health` tells the state of a standby by its status. */
 const STANDBY = [429, 472, 473];
+const GIVE_TOKEN = 'Log in, or give a valid one with --token-file <file> or VAULT_TOKEN';
 const PATHS_PER_QUESTION = 500;
 
 const MOUNT = z.object({
@@ -41,7 +42,10 @@ export class VaultObjects implements ObjectAccess {
   private readonly mountSettings = new Map<KvMount, Promise<KvSettings | null>>();
   private readonly withoutMetadata: string[] = [];
 
-  constructor(private readonly ask: Ask) {}
+  constructor(
+    private readonly ask: Ask,
+    private readonly hasToken: boolean,
+  ) {}
 
   get shortfalls(): Finding[] {
     if (this.withoutMetadata.length === 0) return [];
@@ -56,13 +60,15 @@ export class VaultObjects implements ObjectAccess {
     return { clusterId: read(parseAnswer(body)), memberIds: [] };
   }
 
-  checkSelection({ prefix, namespace, jobs }: ObjectSelection): void {
+  async checkSelection({ prefix, namespace, jobs }: ObjectSelection): Promise<void> {
     const hint = 'Give --prefix with the path of a secret or a folder, as vault kv get takes it';
     if (namespace !== undefined || jobs !== undefined)
       throw new UsageError(`--${jobs === undefined ? 'namespace' : 'job'} selects nothing in Vault`, hint);
     const parts = toPath(prefix).replace(/\/$/, '').split('/');
     if (parts.some((part) => ['', '.', '..'].includes(part)))
       throw new UsageError(`--prefix "${prefix}" is not a path below a mount`, hint);
+    if ((await this.findMount(toPath(prefix))) === null && !(await this.acceptsToken()))
+      throw new RefusedError('not-authorized', 'the cluster does not accept the token', GIVE_TOKEN);
   }
 
   async search({ prefix }: ObjectSelection, _upTo: unknown, visit: (object: FoundObject) => void) {
@@ -196,9 +202,14 @@ export class VaultObjects implements ObjectAccess {
     return mount;
   }
 
-  /** The list of mounts needs no right, so it is denied only to a token that is not valid. */
+  /** The list of mounts needs no right and no token, so it is denied only to a token that is not valid. */
+  private async acceptsToken(): Promise<boolean> {
+    if ((await callFor(this.ask, 'try the token', MOUNTS, { also: [DENIED] })).status === DENIED) return false;
+    return this.hasToken;
+  }
+
   private async explainNoMount(path: string): Promise<SearchNotes> {
-    if ((await callFor(this.ask, 'try the token', MOUNTS, { also: [DENIED] })).status === DENIED)
+    if (!(await this.acceptsToken()))
       throw new RefusedError(
         'token-not-in-backup',
         'the backup does not know this token, or it has expired there',
