@@ -56,7 +56,7 @@ function useBackedUp(product) {
       const ledger = readLedger(writer);
       assert.ok(ledger.length > 20);
       assert.deepEqual(
-        ledger.filter(({ key }) => !stdout.split('\n').includes(key)),
+        ledger.filter(({ key }) => !JSON.parse(stdout).includes(key)),
         [],
       );
       await bed().waitHealthy();
