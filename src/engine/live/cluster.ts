@@ -1,6 +1,15 @@
 import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
-import type { KvEvent, KvRead, KvWatchOptions, KvExpectation, KvSwapped, KvWritten } from '../model/kv.ts';
+import type {
+  ConditionalChange,
+  KvAttributes,
+  KvEvent,
+  KvRead,
+  KvWatchOptions,
+  KvExpectation,
+  KvSwapped,
+  KvWritten,
+} from '../model/kv.ts';
 import type { LogIndex, MemberId, Term, MembershipChange } from '../model/raft.ts';
 import type { AlarmKind, LeaderView, LiveMember, MemberList } from './member-list.ts';
 import type { ObjectAccess } from './objects.ts';
@@ -149,24 +158,6 @@ export interface KvPut {
   readonly revision: number;
   /** Whether the key existed before, or null if this user may not read it. */
   readonly existed: boolean | null;
-}
-
-/** A write or a delete that takes effect only if the key is still at `revision`, which is 0 if it must not exist. */
-export interface ConditionalChange {
-  readonly key: Uint8Array;
-  readonly revision: number;
-  /** Null deletes the key. */
-  readonly value: Uint8Array | null;
-  /** The number that is stored beside the value, in decimal, if the product has one. */
-  readonly flags?: string | undefined;
-  /** Whether a key of etcd that exists keeps its lease. */
-  readonly keepsLease?: boolean;
-}
-
-/** What a product stores with a key besides its value. */
-export interface KvAttributes {
-  readonly flags?: string | undefined;
-  readonly isLeased?: boolean;
 }
 
 /** Keys and values of a running cluster. */

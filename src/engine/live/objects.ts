@@ -1,8 +1,8 @@
 // Data that only its own server can read, such as secrets and jobs. It is read from a copy, and written to a cluster.
+import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
-import type { KvFound } from '../model/kv.ts';
+import type { ConditionalChange, KvAttributes, KvFound } from '../model/kv.ts';
 import type { LogIndex } from '../model/raft.ts';
-import type { CallOptions, ConditionalChange, KvAttributes } from './cluster.ts';
 
 export interface ObjectSelection {
   readonly prefix?: string | undefined;
@@ -48,12 +48,9 @@ export interface ObjectChange extends ConditionalChange {
 
 /** The calls with which keys are put back. */
 export interface KeyWriter {
-  get(
-    key: Uint8Array,
-    options: CallOptions & { readonly level: { readonly kind: 'linearizable' } },
-  ): Promise<{ readonly found: KvFound | null } & KvAttributes>;
+  get(key: Uint8Array, options: ReadOptions): Promise<{ readonly found: KvFound | null } & KvAttributes>;
   /** Returns the revision of each change, or null if its key has changed meanwhile. */
-  changeIf(changes: readonly ObjectChange[], options: CallOptions): Promise<(number | null)[]>;
+  changeIf(changes: readonly ObjectChange[], options: CallTime): Promise<(number | null)[]>;
 }
 
 export interface ClusterIdentity {

@@ -50,3 +50,21 @@ export type KvWatchOptions = KvWatch & {
   /** Called when the member was lost and the watch goes on elsewhere. */
   readonly onResume?: ((reason: string) => void) | undefined;
 };
+
+/** A write or a delete that takes effect only if the key is still at `revision`, which is 0 if it must not exist. */
+export interface ConditionalChange {
+  readonly key: Uint8Array;
+  readonly revision: number;
+  /** Null deletes the key. */
+  readonly value: Uint8Array | null;
+  /** The number that is stored beside the value, in decimal, if the product has one. */
+  readonly flags?: string | undefined;
+  /** Whether a key of etcd that exists keeps its lease. */
+  readonly keepsLease?: boolean;
+}
+
+/** What a product stores with a key besides its value. */
+export interface KvAttributes {
+  readonly flags?: string | undefined;
+  readonly isLeased?: boolean;
+}

@@ -1,4 +1,5 @@
-import type { CallOptions, ConditionalChange } from '../../../live/cluster.ts';
+import type { CallOptions } from '../../../live/cluster.ts';
+import type { ConditionalChange } from '../../../model/kv.ts';
 import type { KvClient } from '../../../raft/client/kv-client.ts';
 
 type Keys = Pick<KvClient, 'get' | 'cas' | 'delete' | 'watch'>;

@@ -1,8 +1,17 @@
 import { RefusedError, UsageError } from '../../../errors.ts';
 import type { ReadOptions } from '../../../model/calls.ts';
-import type { KvExpectation, KvFound, KvRead, KvSwapped, KvWatchOptions, KvWritten } from '../../../model/kv.ts';
+import type {
+  ConditionalChange,
+  KvAttributes,
+  KvExpectation,
+  KvFound,
+  KvRead,
+  KvSwapped,
+  KvWatchOptions,
+  KvWritten,
+} from '../../../model/kv.ts';
 import type { KeyValue, PutResponse } from '../generated/raft_inspector/etcd/v3/etcd.ts';
-import type { CallOptions, ConditionalChange, KvAccess, KvAttributes, KvPut } from '../../../live/cluster.ts';
+import type { CallOptions, KvAccess, KvPut } from '../../../live/cluster.ts';
 import { METHODS, type EtcdMethod } from './methods.ts';
 
 /** Calls a voter that answers. */

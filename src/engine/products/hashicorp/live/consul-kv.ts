@@ -1,8 +1,16 @@
 import { isUtf8 } from 'node:buffer';
 import { z } from 'zod';
 import { UnreachableError, UsageError } from '../../../errors.ts';
-import type { KvExpectation, KvFound, KvRead, KvSwapped, KvWritten } from '../../../model/kv.ts';
-import type { CallOptions, ConditionalChange, KvAccess, KvAttributes } from '../../../live/cluster.ts';
+import type {
+  ConditionalChange,
+  KvAttributes,
+  KvExpectation,
+  KvFound,
+  KvRead,
+  KvSwapped,
+  KvWritten,
+} from '../../../model/kv.ts';
+import type { CallOptions, KvAccess } from '../../../live/cluster.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 import { APIS, parseAnswer } from './api.ts';
 import { type Effect, toDenial, toForeignAnswer } from './failures.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { MemberId, MembershipChange } from '../../../model/raft.ts';
 import type {
@@ -27,10 +27,11 @@ import {
 } from '../../../live/member-list.ts';
 import { isDenied, refusalHint, unlessFailed, unlessRejected } from '../../../live/failures.ts';
 import { Patience } from '../../../live/patience.ts';
-import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
+import { refuseMixed } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
 import type { ObjectAccess } from '../../../live/objects.ts';
 import { type Ask, ConsulKv } from './consul-kv.ts';
+import { toClusterView } from './cluster-view.ts';
 import { CUBBYHOLE, NomadVariables, VaultSecrets } from './drill-keys.ts';
 import { Contacts, isRunning, isUnreported } from './contacts.ts';
 import { findFailingFollowers } from './confirm-followers.ts';
@@ -579,29 +580,4 @@ export function openHashicorpCluster(kind: HashicorpKind, connection: Connection
   const anonymous =
     connection.onlyEndpoints === true ? null : openApi(kind, { ...connection, token: null, user: null }).client;
   return new HashicorpCluster(kind, client, urls, connection, anonymous);
-}
-
-const PEERS = z.array(z.string());
-
-/**
- * Collects the facts that show which cluster an endpoint belongs to. A token is valid in one cluster only, so anonymous
- * answers count too: Vault reveals its cluster id, and Consul and Nomad the addresses of their servers.
- * @param configuration Null if the endpoint did not return it.
- * @param open The answer to the call that needs no token.
- */
-function toClusterView(
-  endpoint: string,
-  configuration: z.output<typeof CONFIGURATION> | null,
-  open: HttpAnswer | null,
-  { identity, anonymous }: HashicorpApi,
-): ClusterView {
-  const answer = parseAnswer(open?.body ?? '');
-  const servers = configuration?.servers ?? [];
-  return {
-    endpoint,
-    clusterId: anonymous.tells === 'id' ? identity[0].read(answer) : null,
-    memberIds: servers.map(({ id }) => id),
-    addresses: configuration === null ? (PEERS.safeParse(answer).data ?? []) : servers.map(({ address }) => address),
-    leader: servers.find(({ leader }) => leader)?.id ?? null,
-  };
 }
