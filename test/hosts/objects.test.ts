@@ -1,5 +1,6 @@
 // One object comes back by one command while clients write, from a laptop that has no server's program.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { pause } from '../helpers/pause.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 import { readLedger, startClient } from './backup-helpers.ts';
@@ -12,7 +13,9 @@ import { backUpWithLease } from './outside-backend.ts';
 const UNSEAL = `#!/bin/sh
 printf '{"key": "%s"}' "$(cat ${UNSEAL_KEY_FILE})" | curl -sf -X PUT -d @- "$VAULT_ADDR/v1/sys/unseal"
 `;
-const [OLD, NEW] = [{ password: 'swordfish-old' }, { password: 'swordfish-new' }];
+/** The laptop sees this file too, so the text is not in it. */
+const SECRET = randomUUID();
+const [OLD, NEW] = [{ password: `${SECRET}-old` }, { password: `${SECRET}-new` }];
 
 function useBackedUp(product) {
   const bed = useBed({ product, customize: (disk, n) => n === LAPTOP && disk.removePrograms([product]) });
@@ -27,8 +30,7 @@ function useBackedUp(product) {
   async function type(line) {
     const { code, stdout, stderr } = await bed().laptop(`${line} 2>&1`);
     assert.equal(code, 0, `${line}\n${stdout}${stderr}`);
-    assert.doesNotMatch(stdout, /swordfish/);
-    if (process.env.SHOW_SCREENS) console.log(`$ ${line}\n${stdout}`);
+    assert.ok(!stdout.includes(SECRET));
     return stdout;
   }
   return {
@@ -60,7 +62,7 @@ function useBackedUp(product) {
         [],
       );
       await bed().waitHealthy();
-      assert.deepEqual(await bed().findText(LAPTOP, 'swordfish-new'), []);
+      assert.deepEqual(await bed().findText(LAPTOP, SECRET), []);
     },
   };
 }
@@ -107,7 +109,6 @@ describe('kv restore of Vault on hosts', function () {
     assert.deepEqual(await readAll(), [null, null, NEW]);
     assert.equal(await readPackets(), 0);
     await assertUnharmed();
-    assert.deepEqual(await bed().findText(LAPTOP, 'swordfish'), []);
   });
 });
 
