@@ -63,7 +63,7 @@ function* remainingSteps(report: RestoreReport, style: Style): Lines {
       ? 'each other host of the old cluster'
       : `the ${others.length === 1 ? 'host' : 'hosts'} of ${listOf(others.map(({ name }) => name))}`;
   yield* paragraphs(style, [['one value', JUST_A_VALUE]]);
-  const heading = `Only if it is to replace the old cluster, stop that before you start it. On ${hosts}:`;
+  const heading = `Only if it is to replace the old cluster: before you start it, on ${hosts}:`;
   yield* manualLines(heading, report.otherHosts, style);
   const guesses =
     endpoint === null
