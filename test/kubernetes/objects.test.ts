@@ -10,7 +10,8 @@ describe('kv restore --statefulset', function () {
 
   it('brings a destroyed secret of Vault back under writes, from a laptop without Vault, and undoes that', async function () {
     skipWithout(this, kubernetesMissing('vault'));
-    const operator = await Operator.deploy(bed(), 'vault', { tls: true });
+    // The bed ignores NetworkPolicies, so the copy has to be allowed to take its own network down.
+    const operator = await Operator.deploy(bed(), 'vault', { tls: true, podSecurity: 'privileged' });
     const { workload } = operator;
     const read = () =>
       workload.call(0, '/v1/kv/data/db').then(

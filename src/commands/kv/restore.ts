@@ -142,12 +142,7 @@ before the command ends.`;
     const severe = reasons.length === 0 ? null : reasons.join('; ');
     const again = withFlags(preview, executeFlags(clusterId, severe !== null));
     const planned = answer(report('preview'), findings, [again]);
-    if (countChanges(planned.data) === 0) {
-      const overwrite = plan.keys.some(({ action }) => action === 'conflict')
-        ? [withFlags(preview, { overwrite: true })]
-        : [];
-      return answer(report('unchanged'), findings, [...overwrite, ...found.earlier]);
-    }
+    if (countChanges(planned.data) === 0) return answer(report('unchanged'), findings, found.earlier);
     this.clearProgress();
     const request = { ...flags, clusterId, isLab: opened.isLab, severe, preview: planned.screen };
     if ((await consentTo(request)) === 'preview') return planned;

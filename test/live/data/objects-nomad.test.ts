@@ -142,6 +142,32 @@ describe('live: kv restore for Nomad', function () {
     assert.deepEqual(Object.values(nomad.undo(journal, undo).actions), ['undone', 'undone']);
   });
 
+  it('yields to a write that comes after the preview', async () => {
+    const job = JSON.stringify({ ...(await getJob('web-2')), ID: 'raced' });
+    for (const [n, isRemoval] of [false, false, true].entries()) {
+      const write = () => put('raced', 'shop', { n: String(n) });
+      assert.equal(await nomad.writeLate('variable shop/raced', isRemoval ? null : '{"a":"b"}', write), null);
+      assert.equal(
+        await nomad.writeLate('job shop/raced', isRemoval ? null : job, async () => submit('raced', 'shop', n + 1)),
+        null,
+      );
+    }
+    assert.deepEqual([await get('raced', 'shop'), (await getJob('raced')).TaskGroups[0].Count], [{ n: '2' }, 3]);
+  });
+
+  it('says in the preview that a job would be rejected', async () => {
+    await nomad.call('PUT', 'node/pool/gpu', { Name: 'gpu' });
+    client(
+      ['job', 'run', '-detach', '-'],
+      jobFile('pooled', 'shop', 1).replace('update {', 'node_pool = "gpu"\nupdate {'),
+    );
+    const time = await nomad.moment();
+    await nomad.call('DELETE', 'job/pooled?namespace=shop&purge=true');
+    await nomad.call('DELETE', 'node/pool/gpu');
+    await nomad.shipped();
+    assert.match(nomad.restore(['--job', 'pooled', '--before', time], 4).error.message, /job-rejected.*node pool/);
+  });
+
   it('asks which namespace is meant if a job is missing from several', async () => {
     const words = ['--job', 'twin', '--before', point, '--execute'];
     assert.match(nomad.restore(words, 2).error.hint, /--namespace/);

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execSync } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import { KvMount } from '../../../src/engine/products/hashicorp/live/vault-kv.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { HashicorpServers } from '../../helpers/hashicorp-servers.ts';
 import { until } from '../../helpers/lab.ts';
@@ -137,6 +138,27 @@ describe('live: kv restore for Vault', function () {
       vault.undo(done.data.journal, ['--execute'], 0, 'narrow');
       assert.deepEqual(await get(`narrow/${name}`), before);
     }
+  });
+
+  it('yields to a write that comes after the preview', async () => {
+    const writes = {
+      'secret/raced': (n) => put('raced', { n }),
+      'team/v1/raced': (n) => vault.call('POST', 'team/v1/raced', { n }),
+    };
+    for (const [key, write] of Object.entries(writes))
+      for (const [n, value] of ['{"a":1}', '{"a":1}', null].entries())
+        assert.equal(await vault.writeLate(key, value, () => write(n)), null, `${key} ${n}`);
+    assert.deepEqual([await get('raced'), (await vault.call('GET', 'team/v1/raced')).data], [{ n: 2 }, { n: 2 }]);
+    // Vault's own check covers the time after the last read.
+    const ask = async (_what, route, { method, body }) => {
+      const reply = await fetch(`${vault.servers.endpoints[0]}${route}`, {
+        method,
+        body,
+        headers: { 'X-Vault-Token': vault.servers.token },
+      });
+      return { status: reply.status, body: await reply.text() };
+    };
+    assert.equal(await new KvMount(ask, 'secret/', 2).write('secret/raced', '{"a":1}', 2), null);
   });
 
   it('does not count on a version that Vault would drop', async () => {

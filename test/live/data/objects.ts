@@ -5,6 +5,7 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { findIsolationObstacle } from '../../../src/engine/live/servers/isolation.ts';
+import { productNamed } from '../../../src/engine/products/index.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { BIN, ensureBuilt } from '../../helpers/cli.ts';
 import { hashicorpBinary, HashicorpServers } from '../../helpers/hashicorp-servers.ts';
@@ -60,6 +61,19 @@ export class BackedUpServer {
     const text = await reply.text();
     assert.ok(reply.ok || (reply.status === 404 && method === 'GET'), `${route}: ${reply.status} ${text}`);
     return reply.ok ? text : null;
+  }
+
+  /** Sends one write of a restore, or of an undo, that was planned before `meanwhile`. */
+  async writeLate(key: string, value: string | null, meanwhile: () => Promise<unknown>): Promise<number | null> {
+    const { endpoints, token } = this.servers;
+    const objects = (
+      await productNamed(this.product).connect({ endpoints, token, tls: null, clusterId: null })
+    ).objects();
+    const options = { timeoutMs: 10_000, level: { kind: 'linearizable' } } as const;
+    const { found } = await objects.get(Buffer.from(key), options);
+    await meanwhile();
+    const change = { key: Buffer.from(key), revision: found?.revision ?? 0, expected: found?.value };
+    return (await objects.changeIf([{ ...change, value: value === null ? null : Buffer.from(value) }], options))[0];
   }
 
   /** A time after all writes so far, and before all later ones. */
