@@ -168,6 +168,36 @@ describe('live: kv restore for Nomad', function () {
     assert.match(nomad.restore(['--job', 'pooled', '--before', time], 4).error.message, /job-rejected.*node pool/);
   });
 
+  it('takes no version of a job that is newer than the backup, and every page of variables', async () => {
+    const search = async (selection, upTo) => {
+      const found = [];
+      await (await nomad.open()).search(selection, upTo, (object) => found.push(object));
+      return found;
+    };
+    submit('reverted', 'shop', 1);
+    const { JobModifyIndex } = await getJob('reverted');
+    submit('reverted', 'shop', 2);
+    const [{ value }] = await search({ jobs: ['reverted'] }, JobModifyIndex);
+    assert.equal(JSON.parse(value).TaskGroups[0].Count, 1);
+    assert.deepEqual(await search({ jobs: ['reverted'] }, JobModifyIndex - 1), []);
+    for (let at = 0; at < 2050; at += 50)
+      await Promise.all(Array.from({ length: 50 }, (_, n) => put(`paged/${at + n}`, n % 2 ? 'shop' : 'default', OLD)));
+    const found = await search({ prefix: 'paged/' }, null);
+    assert.deepEqual([found.length, new Set(found.map(({ key }) => key)).size], [2050, 2050]);
+  });
+
+  it('leaves out a variable that held a lock, unless it is included', async () => {
+    await nomad.call('PUT', 'var/locked?lock-acquire', { Items: OLD, Lock: { TTL: '5m', LockDelay: '10s' } });
+    const words = ['--prefix', 'locked', '--before', await nomad.moment(), '--execute'];
+    const { Lock } = await nomad.call('GET', 'var/locked');
+    await nomad.call('PUT', 'var/locked?lock-release', { Lock });
+    await nomad.call('DELETE', 'var/locked');
+    await nomad.shipped();
+    assert.deepEqual(Object.values(nomad.restore(words).actions), ['leased']);
+    nomad.restore([...words, '--include', 'leased']);
+    assert.deepEqual(await get('locked', 'default'), OLD);
+  });
+
   it('asks which namespace is meant if a job is missing from several', async () => {
     const words = ['--job', 'twin', '--before', point, '--execute'];
     assert.match(nomad.restore(words, 2).error.hint, /--namespace/);

@@ -228,6 +228,28 @@ describe('live: kv restore for Vault', function () {
     assert.equal(await count(), 0);
   });
 
+  it('waits for a quota, in the copy and in the cluster', async () => {
+    const names = Array.from({ length: 30 }, (_, at) => `limited/${at}`);
+    await Promise.all(names.map((name) => put(name, OLD)));
+    const limit = () => vault.call('POST', 'sys/quotas/rate-limit/few', { path: 'secret/', rate: 20 });
+    const lift = () => vault.call('DELETE', 'sys/quotas/rate-limit/few');
+    await limit();
+    const time = await vault.moment();
+    await lift();
+    await Promise.all(names.map((name) => vault.call('DELETE', `secret/data/${name}`)));
+    await vault.shipped();
+    await limit();
+    try {
+      vault.restore(['--prefix', 'secret/limited', '--before', time, '--execute']);
+    } finally {
+      await lift();
+    }
+    assert.deepEqual(
+      await Promise.all(names.map(get)),
+      names.map(() => OLD),
+    );
+  });
+
   it('wants a confirmation for the backup of another Vault', async () => {
     const other = await HashicorpServers.start('vault', vault.binary, null, 0, 'plain', { size: 1, isQuick: true });
     try {

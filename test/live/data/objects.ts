@@ -63,12 +63,14 @@ export class BackedUpServer {
     return reply.ok ? text : null;
   }
 
+  async open() {
+    const { endpoints, token } = this.servers;
+    return (await productNamed(this.product).connect({ endpoints, token, tls: null, clusterId: null })).objects();
+  }
+
   /** Sends one write of a restore, or of an undo, that was planned before `meanwhile`. */
   async writeLate(key: string, value: string | null, meanwhile: () => Promise<unknown>): Promise<number | null> {
-    const { endpoints, token } = this.servers;
-    const objects = (
-      await productNamed(this.product).connect({ endpoints, token, tls: null, clusterId: null })
-    ).objects();
+    const objects = await this.open();
     const options = { timeoutMs: 10_000, level: { kind: 'linearizable' } } as const;
     const { found } = await objects.get(Buffer.from(key), options);
     await meanwhile();

@@ -229,7 +229,7 @@ export class NomadObjects implements ObjectAccess {
     if (value === null) {
       // A purge has no check-and-set.
       if (Number((await this.read(name))?.['JobModifyIndex']) !== revision) return null;
-      await this.call('delete', name, { method: 'DELETE' }, '', '&purge=true');
+      await this.call('delete', name, { method: 'DELETE', isUnguarded: true }, '', '&purge=true');
       return revision;
     }
     const source = attachment === undefined ? '' : `,"Submission":${toText(attachment)}`;

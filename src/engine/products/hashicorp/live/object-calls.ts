@@ -1,8 +1,9 @@
 // What the secrets of Vault and the objects of Nomad share.
 import { RefusedError } from '../../../errors.ts';
-import { isDenied } from '../../../live/failures.ts';
+import { isDenied, RateLimitedError } from '../../../live/failures.ts';
 import type { HttpRequest } from '../../../system/http.ts';
 import { inParallel } from '../../../system/parallel.ts';
+import { retry } from '../../../system/wait.ts';
 import type { Ask } from './consul-kv.ts';
 
 export type Answer = Awaited<ReturnType<Ask>>;
@@ -10,24 +11,33 @@ export const [DENIED, MISSING] = [403, 404];
 
 const CALL_MS = 15_000;
 const CALLS_AT_ONCE = 16;
+const QUOTA_MS = 120_000;
 
 export interface ObjectCall extends Pick<HttpRequest, 'method' | 'body'> {
   /** Statuses that count as an answer, besides those of success. */
   readonly also?: readonly number[];
   /** Set for a request with a body that changes nothing. */
   readonly isQuestion?: boolean;
+  /** Set for a change without check-and-set. It is not repeated without the read before it. */
+  readonly isUnguarded?: boolean;
   /** The rule of a policy that allows the call. */
   readonly right?: string;
 }
 
 export async function callFor(ask: Ask, what: string, path: string, call: ObjectCall = {}): Promise<Answer> {
-  const { also = [], isQuestion = false, right, ...request } = call;
+  const { also = [], isQuestion = false, isUnguarded = false, right, ...request } = call;
   const effect = request.method === undefined || isQuestion ? 'none' : 'possible';
+  const send = () => ask(what, path, { ...request, timeoutMs: CALL_MS, isFrequent: true }, effect, also);
   try {
-    return await ask(what, path, { ...request, timeoutMs: CALL_MS, isFrequent: true }, effect, also);
+    return await (isUnguarded ? send() : pastQuota(send));
   } catch (error) {
     throw isDenied(error) && right !== undefined ? lacksRight(error.reason, right) : error;
   }
+}
+
+/** A quota rejects a request before it has any effect. A copy has the quotas of its original. */
+export function pastQuota<T>(work: () => Promise<T>): Promise<T> {
+  return retry(work, { timeoutMs: QUOTA_MS, intervalMs: 500, retryOn: (error) => error instanceof RateLimitedError });
 }
 
 export function lacksRight(reason: string, right: string): RefusedError {

@@ -101,7 +101,12 @@ export class KvMount {
   async write(key: string, data: string, after: number): Promise<number | null> {
     const [what, route] = [`write ${key}`, this.route('data', key)];
     const body = this.version === 1 ? data : `{"options":{"cas":${after}},"data":${data}}`;
-    const answer = await this.call(what, route, 'create update', { method: 'POST', body, also: [BAD_REQUEST] });
+    const answer = await this.call(what, route, 'create update', {
+      method: 'POST',
+      body,
+      also: [BAD_REQUEST],
+      isUnguarded: this.version === 1,
+    });
     if (answer.status !== BAD_REQUEST) return this.version === 1 ? 0 : this.parse(WRITTEN, answer).data.version;
     if (/check-and-set parameter did not match/.test(answer.body)) return null;
     throw toHttpFailure(answer, what, APIS.vault);
@@ -114,7 +119,7 @@ export class KvMount {
       const call: ObjectCall = { method: 'POST', body: JSON.stringify({ versions: [version] }), also: [DENIED] };
       if ((await this.call(what, this.route('delete', key), 'update', call)).status !== DENIED) return;
     }
-    await this.call(what, this.route('data', key), 'delete', { method: 'DELETE' });
+    await this.call(what, this.route('data', key), 'delete', { method: 'DELETE', isUnguarded: true });
   }
 
   private call(what: string, route: string, needs: string, call: ObjectCall, query = ''): Promise<Answer> {

@@ -1,7 +1,7 @@
 // Finds KV secrets in a copy of Vault, and puts them back. A token needs rights only on their own paths.
 import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
-import { isDenied } from '../../../live/failures.ts';
+import { isDenied, unlessFailed } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
   FoundObject,
@@ -19,7 +19,7 @@ import { counted, showList } from '../../../model/measure-words.ts';
 import { APIS, parseAnswer } from './api.ts';
 import type { Ask } from './consul-kv.ts';
 import { toForeignAnswer } from './failures.ts';
-import { callFor, callForEach, DENIED, encodePath, lacksRight, MISSING, toText } from './object-calls.ts';
+import { callFor, callForEach, DENIED, encodePath, lacksRight, MISSING, pastQuota, toText } from './object-calls.ts';
 import { KvMount, type KvSettings, type Secret } from './vault-kv.ts';
 
 const MOUNTS = '/v1/sys/internal/ui/mounts';
@@ -49,8 +49,9 @@ export class VaultObjects implements ObjectAccess {
 
   get shortfalls(): Finding[] {
     if (this.withoutMetadata.length === 0) return [];
-    const message = `the token may not write the custom metadata and the settings of ${showList(this.withoutMetadata)}`;
-    const fix = 'Read them with snapshot rehearse --shell, and set them with vault kv metadata put';
+    const message = `the custom metadata and the settings of ${showList(this.withoutMetadata)} could not be written`;
+    const fix =
+      'That needs update on the path of the metadata. Read them with snapshot rehearse --shell, and set them with vault kv metadata put';
     return [finding('metadata-not-restored', 'warn', message, { fix })];
   }
 
@@ -107,7 +108,7 @@ export class VaultObjects implements ObjectAccess {
   }
 
   changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
-    return callForEach(changes, (change) => this.change(change));
+    return callForEach(changes, (change) => pastQuota(() => this.change(change)));
   }
 
   async review(changes: readonly PlannedObject[], purpose: 'restore' | 'undo'): Promise<Finding[]> {
@@ -154,7 +155,12 @@ export class VaultObjects implements ObjectAccess {
     if (value === null) return mount.delete(key, now.version).then(() => now.version);
     const written = await mount.write(key, toText(value), now.version);
     const hadNoMetadata = mount.version !== 1 && written === 1;
-    if (hadNoMetadata && attachment !== undefined && !(await mount.writeMetadata(key, toText(attachment))))
+    // The value is written, so a failure of its metadata must not make it look like a conflict or a failed write.
+    if (
+      hadNoMetadata &&
+      attachment !== undefined &&
+      !(await unlessFailed(mount.writeMetadata(key, toText(attachment))))
+    )
       this.withoutMetadata.push(key);
     return written;
   }
