@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { skipWithout } from '../helpers/skip-without.ts';
+import { METRICS, readCompleteMs } from './backup-helpers.ts';
 import { LAPTOP, useBed, waitFor } from './bed/bed.ts';
 import { callApi } from './bed/products/hashicorp.ts';
 import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
@@ -136,6 +137,18 @@ describe('a copy of Vault on a host', function () {
     assert.match(nowhere.stderr, /no-copy[^]*--host/);
   });
 
+  it('runs on a host without ip', async () => {
+    const ip = '"$(readlink -f "$(command -v ip)")"';
+    const file = (await bed().root(3, `echo ${ip}; mount --bind /bin/false ${ip}`)).trim();
+    try {
+      const { shell } = await open(bed().hostFlags([3]));
+      shell.child.stdin.end();
+      assert.equal((await shell.ended).code, 0, shell.stderr);
+    } finally {
+      await bed().root(3, 'umount "$1"', file);
+    }
+  });
+
   it('serves a whole rehearsal too', async () => {
     const { code, stdout } = await bed().cli([...words(), '--json']);
     assert.equal(code, 0, stdout);
@@ -160,5 +173,24 @@ for (const product of ['nomad', 'consul', 'etcd'])
       const { code, stdout } = await bed().cli([...words(), '--json']);
       assert.equal(code, 0, stdout);
       await bed().waitHealthy();
+    });
+
+    it('serves what only the log of a repository holds', async () => {
+      const repo = ['--repo', 'repo', ...bed().hostFlags()];
+      const shipper = bed().spawnCli(['snapshot', 'follow', ...repo, '--metrics', METRICS]);
+      try {
+        await waitFor('a snapshot', async () => (await readCompleteMs(bed())) > 0);
+        await bed().put(MARKER, 'shipped');
+        const writtenAt = Date.now();
+        await waitFor('the log', async () => (await readCompleteMs(bed())) > writtenAt);
+      } finally {
+        await shipper.kill('SIGTERM');
+      }
+      const { code, stdout, stderr } = await bed().cli(['snapshot', 'rehearse', '--shell', ...repo], {
+        input: READS[product],
+      });
+      assert.equal(code, 0, stderr);
+      assert.match(stdout, /shipped/);
+      for (const n of bed().members) await awaitGone(n, 0);
     });
   });

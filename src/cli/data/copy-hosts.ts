@@ -15,18 +15,22 @@ export class CopyHostsOpener {
   /** A profile in the environment counts only for a shell, so that a periodic test never moves to production unasked. */
   from(flags: Values<typeof copyHostFlags> & { readonly shell?: boolean }) {
     if (!flags.shell && !namesHosts(flags) && flags.profile === undefined) return null;
-    return (product: Product) => (this.found ??= this.open(flags, product));
+    return (product: Product | null) => (this.found ??= this.open(flags, product));
   }
 
   async close(): Promise<void> {
     await this.opened?.close();
   }
 
-  private async open(flags: Values<typeof copyHostFlags>, { name }: Product): Promise<CopyHosts | null> {
+  private async open(flags: Values<typeof copyHostFlags>, product: Product | null): Promise<CopyHosts | null> {
     const { openHosts } = await import('../flags/hosts.ts');
     const { findServers } = await import('../../engine/sites/servers/usable-servers.ts');
     // That token is the copy's, and may come from a pipe that has been read.
-    this.opened = await openHosts({ ...flags, 'token-file': undefined, 'cluster-kind': name } as LiveFlagValues);
+    this.opened = await openHosts({
+      ...flags,
+      'token-file': undefined,
+      'cluster-kind': product?.name,
+    } as LiveFlagValues);
     if (this.opened === null) return null;
     const { hosts, hints, access } = this.opened;
     const { servers, unusable } = await findServers(hosts, { ...hints, mayLack: 'data' });

@@ -1,3 +1,4 @@
+import type { FindRemoteProgram } from '../../engine/disk/replay.ts';
 import { UsageError } from '../../engine/errors.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 import type { Progress } from '../../engine/model/reading.ts';
@@ -32,7 +33,11 @@ type ReplayFlagValues = Values<
 export async function planFromFlags(
   file: string | undefined,
   flags: ReplayFlagValues,
-  { progress, overrides }: { progress: Progress; overrides: readonly string[] },
+  {
+    progress,
+    overrides,
+    findRemote,
+  }: { progress: Progress; overrides: readonly string[]; findRemote?: FindRemoteProgram | undefined },
 ): Promise<(Replay & { readonly knownRevisions: readonly number[]; readonly fetched?: FetchedBackup }) | undefined> {
   const options = {
     ...replayOptions(flags),
@@ -40,6 +45,7 @@ export async function planFromFlags(
     identity: flags.identity,
     timeline: flags.timeline,
     overrides,
+    findRemote,
   };
   if (flags.repo === undefined && flags.replay === undefined) {
     if ((flags.until ?? flags.before) === undefined) return undefined;

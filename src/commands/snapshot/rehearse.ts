@@ -184,11 +184,11 @@ because the server program is not installed or Vault stayed sealed.`;
     };
     if (given !== undefined)
       return withLocalCopies([given], ([file]) => openCopyShell({ ...options, file }, findings, onStart));
-    const openReplay = async () => {
+    const openReplay: SnapshotRehearsalOptions['openReplay'] = async (findRemote) => {
       const { overrides = [] } = options;
       const replay = await (
         await import('../../cli/data/replay.ts')
-      ).planFromFlags(undefined, flags, { progress: this.progress, overrides });
+      ).planFromFlags(undefined, flags, { progress: this.progress, overrides, findRemote });
       findings.push(...(replay?.findings ?? []));
       return replay;
     };
@@ -213,8 +213,8 @@ because the server program is not installed or Vault stayed sealed.`;
     const repository = await beginRehearsal(repo, { tool: this.config.version, hasTarget, retired });
     this.isRecording = true;
     const findings: Finding[] = [];
-    const openReplay = async () => {
-      const replay = await repository.openReplay(fetch);
+    const openReplay: SnapshotRehearsalOptions['openReplay'] = async (findRemote) => {
+      const replay = await repository.openReplay({ ...fetch, findRemote });
       findings.push(...replay.findings);
       return replay;
     };

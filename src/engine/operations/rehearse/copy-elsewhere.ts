@@ -47,7 +47,7 @@ export class CopyElsewhere {
     const obstacles: NoCopyPlace[] = [];
     const servers = hosts.servers.filter((server) => server.product.name === product.name);
     if (servers.length === 0) obstacles.push({ why: `the named hosts have no server of ${product.title}` });
-    const needs = estimateNeeds(driver, copy);
+    const needs = estimateNeeds(driver, copy.scratch, stateBytes(copy.snapshot));
     for (const server of await putLeaderLast(servers, hosts.access)) {
       this.progress?.(0, 1, `look for room beside ${server.host.name}`);
       const place = await resultOrError(findCopyPlace(server, needs));
@@ -124,17 +124,27 @@ class PlacedProcess extends EventEmitter implements ServerProcess {
   }
 }
 
-/** Besides its data, the server may write a snapshot of it. */
-function estimateNeeds({ elsewhere }: ServerDriver, { scratch, snapshot }: RestoredCopy): CopyNeeds {
-  const bytes = listFiles(scratch).reduce((sum, { facts }) => sum + facts.allocatedBytes, 0);
+/**
+ * Besides its data, the server may write a snapshot of it.
+ * @param directory Null while there is no data.
+ * @param heldBytes The size of its state. By default, that of its files.
+ */
+export function estimateNeeds({ elsewhere }: ServerDriver, directory: string | null, heldBytes?: number): CopyNeeds {
+  const bytes = (directory === null ? [] : listFiles(directory)).reduce(
+    (sum, { facts }) => sum + facts.allocatedBytes,
+    0,
+  );
   return {
     programs: elsewhere?.programs ?? [],
     fileBytes: 2 * bytes + SPARE_BYTES,
-    memoryBytes: BASE_BYTES + (elsewhere?.memoryPerByte ?? 1) * stateBytes(snapshot),
+    memoryBytes: BASE_BYTES + (elsewhere?.memoryPerByte ?? 1) * (heldBytes ?? bytes),
   };
 }
 
-async function putLeaderLast(servers: readonly HostServer[], access: ClusterAccess): Promise<readonly HostServer[]> {
+export async function putLeaderLast(
+  servers: readonly HostServer[],
+  access: ClusterAccess,
+): Promise<readonly HostServer[]> {
   if (servers.length < 2) return servers;
   const states = await Promise.all(servers.map((server) => unlessFailed(access.ask(server, ASK_MS))));
   const leads = (server: HostServer): number => Number(states[servers.indexOf(server)]?.isLeader === true);

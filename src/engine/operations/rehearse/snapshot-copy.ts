@@ -1,6 +1,7 @@
 // The way from a backup to a server on a copy of it, which a rehearsal and a contained copy share.
 import crypto from 'node:crypto';
 import path from 'node:path';
+import type { FindRemoteProgram } from '../../disk/replay.ts';
 import type { RestoreRequest } from '../../disk/restore-recipe.ts';
 import { CheckFailedError, InspectorError, UsageError } from '../../errors.ts';
 import type { Connection } from '../../live/connection.ts';
@@ -34,14 +35,15 @@ import type { Replay } from '../replay/plan.ts';
 import { restoreSnapshot, UNVERIFIED } from '../restore/restore.ts';
 import { verifySnapshotPath } from '../snapshot/index.ts';
 import { CopyElsewhere, type CopyHosts } from './copy-elsewhere.ts';
+import { programsBeside } from './replay-elsewhere.ts';
 import type { LocalRehearsal, PhaseResult, PreparedSubject } from './local-rehearsal.ts';
 import { SPARE_BYTES } from './rehearse.ts';
 
 export interface SnapshotCopyOptions extends RehearsalServerOptions {
   /** The snapshot on this machine, which is only read. With `openReplay`, it only names the source in messages. */
   readonly file: string;
-  /** Fetches a snapshot and its log, which take the place of `file`. */
-  readonly openReplay?: (() => Promise<Replay | undefined>) | undefined;
+  /** Fetches a snapshot and its log, which take the place of `file`. It is given the programs of `hosts`. */
+  readonly openReplay?: ((findRemote?: FindRemoteProgram) => Promise<Replay | undefined>) | undefined;
   /** The server runs in a temporary directory below this one. Defaults to the system's temporary directory. */
   readonly scratch?: string | undefined;
   readonly keys?: Keyring;
@@ -51,7 +53,7 @@ export interface SnapshotCopyOptions extends RehearsalServerOptions {
    * Beside which the server may run if this machine cannot isolate it or lacks its program. They have to stay open. A
    * function is called only then.
    */
-  readonly hosts?: CopyHosts | ((product: Product) => Promise<CopyHosts | null>) | null | undefined;
+  readonly hosts?: CopyHosts | ((product: Product | null) => Promise<CopyHosts | null>) | null | undefined;
 }
 
 /** A data directory that is ready for its server. */
@@ -122,16 +124,21 @@ export class SnapshotCopy {
     const obstacle = 'why' in here || overrides.includes(NOT_ISOLATED) ? null : await findIsolationObstacle();
     if (!('why' in here) && obstacle === null) return here;
     const why = 'why' in here ? here.why : `this machine cannot give it a network namespace, because ${obstacle}`;
-    const opened = typeof hosts === 'function' ? await resultOrError(hosts(product)) : hosts;
+    const opened = await resultOrError(this.openHosts());
     if (opened instanceof UsageError) throw opened;
     if (opened instanceof InspectorError)
       throw new UnprovenError(`the copy can run nowhere: ${why}; ${opened.message}`);
     return opened === null ? here : this.elsewhere.prepare(product, copy, opened, why);
   }
 
+  private async openHosts(): Promise<CopyHosts | null> {
+    const { hosts = null } = this.options;
+    return typeof hosts === 'function' ? hosts(this.product) : hosts;
+  }
+
   private async verify(): Promise<PhaseResult<SnapshotFileReport>> {
     const { file, overrides = [] } = this.options;
-    this.replay = await this.options.openReplay?.();
+    this.replay = await this.options.openReplay?.(programsBeside(() => this.openHosts()));
     const { reports, findings } =
       this.replay === undefined ? await this.read(file) : { reports: [this.replay.base.snapshot], findings: [] };
     const [snapshot] = reports;

@@ -38,8 +38,11 @@ export const findPlaceInContainer: FindCopyPlace = async (server, needs) => {
 
   const name = `raft-inspector-copy-${randomBytes(4).toString('hex')}`;
   const keeperName = `${name}-keeper`;
-  const run = (words: readonly string[], options: HostRunOptions) =>
-    machine.run('exec "$@"', [engine.program, ...RUN, ...words], { ...options, mayLeaveProcesses: true });
+  const runKeeper = (words: readonly string[], options: HostRunOptions) =>
+    machine.run(shellScript('sites/copy/shell/run-keeper.sh'), [name, keeperName, engine.program, ...RUN, ...words], {
+      ...options,
+      mayLeaveProcesses: true,
+    });
   const given = new AbortController();
   let keeper: Keeper | undefined;
   let running: Promise<CopyEnd> | undefined;
@@ -53,7 +56,10 @@ export const findPlaceInContainer: FindCopyPlace = async (server, needs) => {
       const volume = ['type=volume', `"destination=${job.directory.replaceAll('"', '""')}"`, ...inMemory].join(',');
       const flags = [`--name=${keeperName}`, '--interactive', '--network=none', '--tmpfs=/keeper', `--mount=${volume}`];
       const script = [...inHelper(shellScript('sites/copy/shell/run-in-container.sh')), job.directory];
-      const kept = (keeper = new Keeper((options) => run([...flags, ...script, `${memory.floorKib}`], options), job));
+      const kept = (keeper = new Keeper(
+        (options) => runKeeper([...flags, ...script, `${memory.floorKib}`], options),
+        job,
+      ));
       await kept.load();
 
       const shared = [
@@ -67,6 +73,7 @@ export const findPlaceInContainer: FindCopyPlace = async (server, needs) => {
         `--name=${name}`,
         ...shared,
         '--env=GOMAXPROCS=2',
+        `--workdir=${job.directory}`,
         ...inImage,
         ...job.args,
       ];
@@ -81,7 +88,7 @@ export const findPlaceInContainer: FindCopyPlace = async (server, needs) => {
         ({ code }) => (NOT_STARTED.includes(code) ? { loss: reasonOf({ stderr: tail }) } : { code }),
         (error: Error) => ({ loss: error.message }),
       );
-      return { ended: Promise.race([kept.ended, running]), carry: (socket, port) => kept.carry(socket, port) };
+      return kept.beside(running);
     },
     async clear() {
       await keeper?.close();

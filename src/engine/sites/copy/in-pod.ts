@@ -152,10 +152,7 @@ class PodPlace implements CopyPlace {
     await this.awaitContainer(request.name, CONTAINERS.keeper, 'running');
     const keeper = keep(CONTAINERS.keeper);
     await keeper.awaitReady();
-    return {
-      ended: Promise.race([keeper.ended, this.follow(job)]),
-      carry: (socket, port) => keeper.carry(socket, port),
-    };
+    return keeper.beside(this.follow(job));
   }
 
   clear(): Promise<void> {

@@ -1,9 +1,11 @@
 // This end of shell/keeper.sh, which describes the lines.
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import fs from 'node:fs/promises';
+import fs from 'node:fs';
 import type net from 'node:net';
 import path from 'node:path';
 import { PassThrough, Writable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import { UnreachableError } from '../../errors.ts';
 import { printable } from '../../model/control-characters.ts';
 import { listTree } from '../../system/tree.ts';
@@ -19,6 +21,8 @@ const PIECE_BYTES = 4 * BLOCK_BYTES;
 const ZEROS = Buffer.alloc(PIECE_BYTES);
 const LOG = '0';
 
+type Receiver = Pick<net.Socket, 'destroySoon'> & { write(bytes: Buffer): unknown; destroy(): unknown };
+
 /** Returns bytes as one word for `printf %b`. */
 export function escapeBytes(bytes: Buffer): string {
   const escape = (character: string): string => `\\0${character.charCodeAt(0).toString(8).padStart(3, '0')}`;
@@ -31,7 +35,7 @@ export class Keeper implements PlacedServer {
   private endWith!: (end: CopyEnd) => void;
   private readonly input = new PassThrough();
   private readonly awaited = new Map<string, () => void>();
-  private readonly sockets = new Map<string, net.Socket>();
+  private readonly sockets = new Map<string, Receiver>();
   private connections = 0;
   private readonly abort = new AbortController();
   private readonly finished: Promise<unknown>;
@@ -99,6 +103,23 @@ export class Keeper implements PlacedServer {
     socket.resume();
   }
 
+  async fetch(name: string): Promise<void> {
+    const file = fs.createWriteStream(path.join(this.job.directory, name), { mode: 0o600 });
+    const digest = createHash('sha256');
+    let expected = '';
+    const receive = async (): Promise<void> => {
+      await this.ask('fetch', name, (bytes) => file.write(bytes, () => digest.update(bytes)));
+      file.end();
+    };
+    await Promise.all([finished(file), receive(), this.ask('hash', name, (bytes) => (expected += bytes.toString()))]);
+    if (!expected.startsWith(digest.digest('hex'))) throw new UnreachableError(`${name} did not arrive whole`, '');
+  }
+
+  /** The same, for a server that runs in another container, and whose end the keeper does not see. */
+  beside(ended: Promise<CopyEnd>): PlacedServer {
+    return { ended: Promise.race([this.ended, ended]), carry: this.carry.bind(this), fetch: this.fetch.bind(this) };
+  }
+
   /** Resolves when the script has ended, or has been given up. */
   async close(): Promise<void> {
     const timer = setTimeout(() => this.abort.abort(), END_MS);
@@ -109,7 +130,7 @@ export class Keeper implements PlacedServer {
 
   private async sendFile(name: string, bytes: number, onPiece: (bytes: number) => void): Promise<void> {
     this.say(`file ${bytes} ${name}`);
-    const file = await fs.open(path.join(this.job.directory, name));
+    const file = await fs.promises.open(path.join(this.job.directory, name));
     try {
       for (let at = 0; at < bytes; at += PIECE_BYTES) {
         const { buffer, bytesRead } = await file.read(Buffer.alloc(PIECE_BYTES), 0, PIECE_BYTES, at);
@@ -121,6 +142,15 @@ export class Keeper implements PlacedServer {
     } finally {
       await file.close();
     }
+  }
+
+  /** Resolves when the answer or the script has ended. */
+  private async ask(verb: string, name: string, write: Receiver['write']): Promise<void> {
+    const id = String((this.connections += 1));
+    const answer = new Promise<void>((end) => this.sockets.set(id, { write, destroySoon: end, destroy: end }));
+    this.say(`${verb} ${id} ${name}`);
+    await Promise.race([answer, this.finished]);
+    this.sockets.delete(id);
   }
 
   private say(line: string): void {

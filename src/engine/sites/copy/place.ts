@@ -29,6 +29,8 @@ export interface PlacedServer {
   readonly ended: Promise<CopyEnd>;
   /** Joins a socket to a port on the loopback of the server. */
   carry(socket: net.Socket, port: number): void;
+  /** Once the server has exited, replaces a file below the directory of the job by its own. @throws {InspectorError} */
+  fetch(name: string): Promise<void>;
 }
 
 export interface CopyPlace {

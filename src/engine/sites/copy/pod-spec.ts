@@ -139,7 +139,7 @@ export function copyPod(
     volumes: [...own, ...standIns].map((mount) => ({ name: mount.name, emptyDir })),
     initContainers: dropsNetwork ? [cut, loader] : [loader],
     containers: [
-      { ...server, env, volumeMounts: [own[0], ...standIns] },
+      { ...server, env, workingDir: job.directory, volumeMounts: [own[0], ...standIns] },
       helper(CONTAINERS.keeper, hold, 'never', '1'),
     ],
   });

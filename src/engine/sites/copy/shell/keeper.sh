@@ -9,6 +9,7 @@
 #   put BYTES BLOCK PATH         is followed by that many bytes, which go to a block of 64 KiB and those after it
 #   start
 #   open ID PORT, send ID TEXT, close ID      TEXT has the escapes of printf %b
+#   fetch ID PATH, hash ID PATH  answer like a connection, with a file or its SHA-256
 # The lines of the output are `ready`, `started`, `data ID BASE64`, `closed ID`, `ended CODE` and `failed REASON`. They
 # are short, so that each is written in one piece. The ID of the server's log is 0.
 
@@ -52,6 +53,7 @@ close_connection() {
   jobs >/dev/null
 }
 
+# shellcheck disable=SC2002 # A redirection from a missing file would leave the request without an answer.
 serve() {
   files=$1
   shift
@@ -69,6 +71,8 @@ serve() {
       open) open_connection "$a" "$b" ;;
       send) printf %b "$b" 1<>"$a" ;;
       close) close_connection "$a" ;;
+      fetch) cat "$files/$b" | emit "$a" & ;;
+      hash) sha256sum "$files/$b" | emit "$a" & ;;
     esac
   done
 }
