@@ -1,3 +1,4 @@
+import type { FindRemoteProgram } from '../../engine/disk/replay.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { ToolCommand } from '../../engine/model/command.ts';
 import { counted } from '../../engine/model/measure-words.ts';
@@ -37,7 +38,11 @@ type ReplayFlagValues = Values<
 export async function planFromFlags(
   file: string | undefined,
   flags: ReplayFlagValues,
-  { progress, overrides }: { progress: Progress; overrides: readonly string[] },
+  {
+    progress,
+    overrides,
+    findRemote,
+  }: { progress: Progress; overrides: readonly string[]; findRemote?: FindRemoteProgram | undefined },
 ): Promise<(Replay & { readonly knownRevisions: readonly number[]; readonly fetched?: FetchedBackup }) | undefined> {
   const options = {
     ...replayOptions(flags),
@@ -45,6 +50,7 @@ export async function planFromFlags(
     identity: flags.identity,
     timeline: flags.timeline,
     overrides,
+    findRemote,
   };
   if (flags.repo === undefined && flags.replay === undefined) {
     if ((flags.until ?? flags.before) === undefined) return undefined;
