@@ -88,6 +88,7 @@ async function changeKeys(operator: HostOperator): Promise<void> {
   assert.match((await operator.expect([2], 'kv watch', 'app/owner')).error?.message ?? '', /does not work with etcd/);
 
   await operator.run('snapshot save', '-o', 'backup.db');
+  await operator.run('snapshot rehearse', 'backup.db', '--check', 'etcdctl get app/owner | grep -q second');
   await operator.run('kv delete', 'app/owner');
   assert.equal(await valueOf(bed, 'app/owner'), '');
   await operator.run('kv restore', '--prefix', 'app/', '--source', 'backup.db', ...(await operator.confirmed()));
@@ -200,7 +201,16 @@ export const HOST_CASES: readonly HostCase[] = [
   { title: 'looks at the cluster', commands: ['doctor', 'doctor join', 'leader show', 'member list'], run: look },
   {
     title: 'changes a key, and puts it back from a backup',
-    commands: ['kv cas', 'kv delete', 'kv get', 'kv put', 'kv restore', 'kv watch', 'snapshot save'],
+    commands: [
+      'kv cas',
+      'kv delete',
+      'kv get',
+      'kv put',
+      'kv restore',
+      'kv watch',
+      'snapshot rehearse',
+      'snapshot save',
+    ],
     run: changeKeys,
   },
   { title: 'moves the leadership', commands: ['leader stepdown'], run: stepDown },
