@@ -1,8 +1,18 @@
 import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
-import type { KvEvent, KvRead, KvWatchOptions, KvExpectation, KvSwapped, KvWritten } from '../model/kv.ts';
+import type {
+  ConditionalChange,
+  KvAttributes,
+  KvEvent,
+  KvRead,
+  KvWatchOptions,
+  KvExpectation,
+  KvSwapped,
+  KvWritten,
+} from '../model/kv.ts';
 import type { LogIndex, MemberId, Term, MembershipChange } from '../model/raft.ts';
 import type { AlarmKind, LeaderView, LiveMember, MemberList } from './member-list.ts';
+import type { ObjectAccess } from './objects.ts';
 import type { RegistryCounts } from '../model/registry-counts.ts';
 
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
@@ -150,24 +160,6 @@ export interface KvPut {
   readonly existed: boolean | null;
 }
 
-/** A write or a delete that takes effect only if the key is still at `revision`, which is 0 if it must not exist. */
-export interface ConditionalChange {
-  readonly key: Uint8Array;
-  readonly revision: number;
-  /** Null deletes the key. */
-  readonly value: Uint8Array | null;
-  /** The number that is stored beside the value, in decimal, if the product has one. */
-  readonly flags?: string | undefined;
-  /** Whether a key of etcd that exists keeps its lease. */
-  readonly keepsLease?: boolean;
-}
-
-/** What a product stores with a key besides its value. */
-export interface KvAttributes {
-  readonly flags?: string | undefined;
-  readonly isLeased?: boolean;
-}
-
 /** Keys and values of a running cluster. */
 export interface KvAccess {
   delete(key: Uint8Array, options: CallTime): Promise<KvWritten>;
@@ -274,6 +266,8 @@ export interface LiveCluster {
   hasUsers?(options: CallOptions): Promise<boolean>;
   /** @throws {UsageError} When the cluster does not run a key-value store. */
   kv(): KvAccess;
+  /** What `kv restore` puts back into a cluster that has no `kv`. Null if it has. */
+  objects?(): ObjectAccess | null;
   /** Where a drill writes on a cluster that has no `kv`. */
   drillKeyStore?(): DrillKeyStore;
   /** Where the lock is kept on a cluster that has no `kv`. Null if it is kept there. */

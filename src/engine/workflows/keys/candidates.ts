@@ -7,11 +7,15 @@ import { type History, HistoryReader, isInDoubt } from './history.ts';
 import type { KeySources, Selection } from './key-sources.ts';
 import type { KeyChange } from './ledger.ts';
 import type { ServerOptions } from './replayed-state.ts';
+import type { KeptValue } from './values.ts';
 
 /** The version of a key that would be put back. Moments count the entries and revisions that changed selected keys. */
 export interface Candidate {
   readonly change: KeyChange;
   readonly object: StoredObject | null;
+  /** See `FoundObject`. */
+  readonly attachment?: KeptValue;
+  readonly isLast?: boolean | undefined;
   /** When the key was created, as far as the sources show. */
   readonly createdAt: number;
   /** Whether the sources show a delete of the key before this version. */
@@ -129,7 +133,7 @@ function isSameMoment(change: KeyChange, other: KeyChange | undefined): boolean 
 export function findDeletedEarlier(
   all: readonly Candidate[],
   absent: ReadonlySet<Candidate>,
-  rules: KeyRules,
+  rules: Pick<KeyRules, 'objects'>,
 ): Set<Candidate> {
   const lasting = all.filter(({ change }) => change.content?.lease === null);
   const AFTER_SOURCES = Number.MAX_SAFE_INTEGER;
@@ -168,9 +172,11 @@ function commonFolder(a: Key, b: Key): Key {
 }
 
 /** Namespaces and definitions come first, and each owner is directly followed by its dependants. */
-export function orderCandidates(candidates: readonly Candidate[], rules: KeyRules): Candidate[] {
-  const rank = ({ change }: Candidate): number =>
-    ['namespace', 'definition', 'object'].indexOf(rules.objects?.locate(change.key)?.role ?? 'object');
+export function orderCandidates(candidates: readonly Candidate[], rules: Pick<KeyRules, 'objects'>): Candidate[] {
+  const rank = ({ change, isLast }: Candidate): number =>
+    ['namespace', 'definition', 'object', 'last'].indexOf(
+      isLast ? 'last' : (rules.objects?.locate(change.key)?.role ?? 'object'),
+    );
   const sorted = candidates.toSorted((a, b) => rank(a) - rank(b) || (a.change.key < b.change.key ? -1 : 1));
   const dependants = new Map(sorted.map(({ object }) => [object?.uid, [] as Candidate[]]));
   const missingOwners = new Map<Candidate, number>();

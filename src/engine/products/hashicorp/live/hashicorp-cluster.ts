@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import type { z } from 'zod';
 import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { MemberId, MembershipChange } from '../../../model/raft.ts';
 import type {
@@ -27,9 +27,11 @@ import {
 } from '../../../live/member-list.ts';
 import { isDenied, refusalHint, unlessFailed, unlessRejected } from '../../../live/failures.ts';
 import { Patience } from '../../../live/patience.ts';
-import { refuseMixed, type ClusterView } from '../../../live/mixed-clusters.ts';
+import { refuseMixed } from '../../../live/mixed-clusters.ts';
 import { type UnreadEndpoint, unreadEndpoint } from '../../../live/unread-endpoints.ts';
-import { ConsulKv } from './consul-kv.ts';
+import type { ObjectAccess } from '../../../live/objects.ts';
+import { type Ask, ConsulKv } from './consul-kv.ts';
+import { toClusterView } from './cluster-view.ts';
 import { CUBBYHOLE, NomadVariables, VaultSecrets } from './drill-keys.ts';
 import { Contacts, isRunning, isUnreported } from './contacts.ts';
 import { findFailingFollowers } from './confirm-followers.ts';
@@ -43,6 +45,8 @@ import {
   type Effect,
 } from './failures.ts';
 import { NomadLock } from './nomad-lock.ts';
+import { NomadObjects } from './nomad-objects.ts';
+import { VaultObjects } from './vault-objects.ts';
 import { findActiveNode, isOpenBao } from './openbao.ts';
 import { compareReplicas } from './replicas.ts';
 import { downloadSnapshot } from './snapshot-download.ts';
@@ -102,7 +106,7 @@ export class HashicorpCluster implements LiveCluster {
     readonly kind: HashicorpKind,
     private readonly client: HttpClient,
     private readonly endpoints: readonly string[],
-    private readonly named: Pick<Connection, 'scope' | 'isNamed' | 'memberMs'> = {},
+    private readonly named: Pick<Connection, 'scope' | 'isNamed' | 'memberMs' | 'token'> = {},
     /** A client without the token, or null if no other address than the endpoints may be contacted. */
     private readonly anonymous: HttpClient | null = null,
   ) {
@@ -334,8 +338,14 @@ export class HashicorpCluster implements LiveCluster {
       return new ConsulKv((what, path, request, effect, also) => this.askAny(what, path, request, effect, also));
     throw new UsageError(
       `${this.product.title} has no key-value store that this tool can write to`,
-      'kv commands work on etcd, Consul and the embedded engine',
+      `Use its own client. To bring back what was lost, use ${commandText('kv restore')}, or read it with ${commandText('snapshot rehearse')} --shell`,
     );
+  }
+
+  objects(): ObjectAccess | null {
+    const ask: Ask = (...call) => this.askAny(...call);
+    if (this.kind === 'nomad') return new NomadObjects(ask, this.named.scope?.region ?? null);
+    return this.kind === 'vault' ? new VaultObjects(ask, Boolean(this.named.token)) : null;
   }
 
   drillKeyStore(): DrillKeyStore {
@@ -570,29 +580,4 @@ export function openHashicorpCluster(kind: HashicorpKind, connection: Connection
   const anonymous =
     connection.onlyEndpoints === true ? null : openApi(kind, { ...connection, token: null, user: null }).client;
   return new HashicorpCluster(kind, client, urls, connection, anonymous);
-}
-
-const PEERS = z.array(z.string());
-
-/**
- * Collects the facts that show which cluster an endpoint belongs to. A token is valid in one cluster only, so anonymous
- * answers count too: Vault reveals its cluster id, and Consul and Nomad the addresses of their servers.
- * @param configuration Null if the endpoint did not return it.
- * @param open The answer to the call that needs no token.
- */
-function toClusterView(
-  endpoint: string,
-  configuration: z.output<typeof CONFIGURATION> | null,
-  open: HttpAnswer | null,
-  { identity, anonymous }: HashicorpApi,
-): ClusterView {
-  const answer = parseAnswer(open?.body ?? '');
-  const servers = configuration?.servers ?? [];
-  return {
-    endpoint,
-    clusterId: anonymous.tells === 'id' ? identity[0].read(answer) : null,
-    memberIds: servers.map(({ id }) => id),
-    addresses: configuration === null ? (PEERS.safeParse(answer).data ?? []) : servers.map(({ address }) => address),
-    leader: servers.find(({ leader }) => leader)?.id ?? null,
-  };
 }
