@@ -1,18 +1,18 @@
 // How long `kv restore` takes to bring secrets back from the continuous backup of a large Vault on this machine.
 // Usage: npm run bench:objects -- [--secrets 20000] [--lost 1000] [--logged 2000] [--rounds 3]
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { orElse } from '../../src/engine/system/or-else.ts';
 import { inParallel } from '../../src/engine/system/parallel.ts';
 import { RunningCli } from '../helpers/cli-process.ts';
 import { BUILT_PROGRAM, runJson } from '../helpers/cli.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { startLone } from '../helpers/lone-server.ts';
-import { pause } from '../helpers/pause.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
-import { type Measured, measureOnce, pickFastest } from './gnu-time.ts';
 
 const number = (value: number) => ({ type: 'string', default: String(value) }) as const;
 const { values } = parseArgs({
@@ -41,22 +41,51 @@ async function callForAll(names: string[], status: number, method: string, part:
     assert.equal(got, status);
 }
 
-async function measure(title: string, prefix: string, names: string[], before: string): Promise<Measured> {
+interface Measured {
+  seconds: number;
+  /** The highest proportional set size of the tool, and of it together with its copy. */
+  megabytes: [number, number];
+}
+
+const readProcess = (name: string): string => orElse(() => fs.readFileSync(`/proc/${name}`, 'utf8'), '');
+const sizeOf = (pid: string): number =>
+  (Number(/^Pss: +(\d+)/m.exec(readProcess(`${pid}/smaps_rollup`))?.[1] ?? 0) * 1024) / 1e6;
+
+function sizeOfTree(pid: string): number {
+  const threads = orElse(() => fs.readdirSync(`/proc/${pid}/task`), []);
+  const children = threads.flatMap((thread) => readProcess(`${pid}/task/${thread}/children`).match(/\d+/g) ?? []);
+  return children.reduce((sum, child) => sum + sizeOfTree(child), sizeOf(pid));
+}
+
+async function measureOnce([program = '', ...words]: readonly string[]): Promise<Measured> {
+  const startedAt = performance.now();
+  const child = spawn(program, words, { stdio: 'ignore' });
+  const megabytes: Measured['megabytes'] = [0, 0];
+  const timer = setInterval(() => {
+    megabytes[0] = Math.max(megabytes[0], sizeOf(String(child.pid)));
+    megabytes[1] = Math.max(megabytes[1], sizeOfTree(String(child.pid)));
+  }, 200);
+  const code = await new Promise((resolve) => child.once('exit', resolve));
+  clearInterval(timer);
+  assert.equal(code, 0, words.join(' '));
+  return { seconds: (performance.now() - startedAt) / 1000, megabytes };
+}
+
+async function measure(title: string, prefix: string, names: string[], before: string): Promise<number> {
   const runs: Measured[] = [];
   for (let round = 0; round < rounds; round++) {
     await callForAll(names, 204, 'DELETE', 'metadata');
     const source = ['--repo', at('repo'), '--before', before, '--binary', found.binary];
     const rest = ['--unseal-command', at('unseal.sh'), '--journal', at(`${title}-${round}`), '--execute'];
     runs.push(
-      measureOnce([...BUILT_PROGRAM, 'kv', 'restore', '--prefix', prefix, ...source, ...cluster, ...rest], root),
+      await measureOnce([...BUILT_PROGRAM, 'kv', 'restore', '--prefix', prefix, ...source, ...cluster, ...rest]),
     );
-    // The server has closed the idle connections meanwhile.
-    await pause(100);
     await callForAll(names, 200, 'GET', 'data');
   }
-  const best = pickFastest(runs);
-  console.log(`| ${title} | ${best.seconds.toFixed(1)} s | ${best.megabytes.toFixed(0)} MB |`);
-  return best;
+  const seconds = runs.map((run) => run.seconds).sort((a, b) => a - b)[Math.floor(rounds / 2)];
+  const [tool, all] = [0, 1].map((at) => Math.max(...runs.map(({ megabytes }) => megabytes[at])).toFixed(0));
+  console.log(`| ${title} | ${seconds.toFixed(1)} s | ${tool} MB | ${all} MB |`);
+  return seconds;
 }
 
 try {
@@ -83,10 +112,10 @@ try {
   const completeAt = () => runJson<any>(['snapshot', 'list', '--repo', at('repo')]).envelope.data.protection.completeAt;
   await until('a complete backup', async () => Date.parse(completeAt()) > Date.parse(before), 120_000);
 
-  console.log(`| back from ${secrets} secrets | time | largest process |\n|---|---|---|`);
+  console.log(`| back from ${secrets} secrets | time | memory of the tool | with its copy |\n|---|---|---|---|`);
   const one = await measure('1 secret', 'secret/one', ['one'], before);
   const many = await measure(`${lost} secrets`, 'secret/lost/', names.slice(0, lost), before);
-  console.log(`${lost} secrets take ${(many.seconds / one.seconds).toFixed(2)} times as long as one`);
+  console.log(`${lost} secrets take ${(many / one).toFixed(2)} times as long as one`);
 } finally {
   shipper?.kill();
   await Promise.all([shipper?.ended, vault.server.kill()]);
