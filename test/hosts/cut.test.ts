@@ -73,6 +73,8 @@ for (const program of ['nft', 'iptables-nft', 'iptables-legacy']) {
       await bed().put('beside', 'the cut', 1);
       await callCut(bed(), COPY, ['impose'], [{ host: outside, port: 22, isForServer: true }]);
       assert.deepEqual(await reach('etcd', [outside, 22]), [true]);
+      await runAsRoot(bed(), 2);
+      assert.match((await callCut(bed(), COPY, ['probe'])).probe.detail, /on etcd-2 does not run as etcd/);
       await assertLifted(bed());
     });
 

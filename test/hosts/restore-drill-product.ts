@@ -228,7 +228,8 @@ export function describeRestoreDrill(product: Product, depth: 'short' | 'full'):
       await bed.installer.afterStart?.(bed, 4);
       await bed.waitHealthy(SPARES);
       await bed.root(4, 'rm "$1"', link);
-      for (const n of SPARES) assert.ok(!(await connects(bed, n, bed.address(1), 22)), bed.name(n));
+      const user = (await bed.root(4, 'systemctl show --value -p User "$1"', unit)).trim();
+      for (const n of SPARES) assert.ok(!(await connects(bed, n, bed.address(1), 22, user)), bed.name(n));
       assert.deepEqual(await readCounters(), Array(counters.length).fill(0));
       await drill();
       await bed.waitHealthy();

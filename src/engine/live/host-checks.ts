@@ -9,7 +9,9 @@ import type { ServerDescription } from './join-rules.ts';
 export interface HostChecks {
   certificates(server: ConfiguredServer): Promise<ConfiguredCertificate[]>;
   /** Empty if the settings do not tell, so that the usual ports are assumed. */
-  listeners(server: ConfiguredServer): Promise<ConfiguredListener[]>;
+  listeners(
+    server: Pick<ConfiguredServer, 'settings' | 'readConfiguration' | 'hostname'>,
+  ): Promise<ConfiguredListener[]>;
   compare(server: ConfiguredServer, data: StoredMember): Promise<Comparison>;
 }
 

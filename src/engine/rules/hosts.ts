@@ -51,7 +51,7 @@ export const RUNNING = {
     },
     'host-shared': {
       cause:
-        'A restore drill would hurt other programs on a spare: the cut has to take the whole host off the network, or keepalived could claim an address for the copy.',
+        'A restore drill would hurt other programs on a spare: the cut has to take the whole host off the network, or a proxy or keepalived could lead production to the copy.',
       remedy:
         'Name a spare that runs nothing else, or run the server under a user of its own. Override it if production can do without those programs.',
     },

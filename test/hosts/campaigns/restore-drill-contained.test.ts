@@ -101,10 +101,22 @@ describe('a restore drill on spares that also run etcd and keepalived', function
     // A stand-in for a plugin that outlives the server, as the unit's KillMode=process allows.
     const leave = `setsid sleep 777 </dev/null >/dev/null 2>&1 & echo $! >/sys/fs/cgroup$(systemctl show --value -p ControlGroup vault)/cgroup.procs`;
     fs.writeFileSync(bed.laptopPath('leave.sh'), leave);
-    const { data } = await drill.execute(0, '--check', write, '--check', `ssh ${bed.name(3)} sudo sh <leave.sh`);
+    const proxy = '--socket-property=ListenStream=8443 /usr/lib/systemd/systemd-socket-proxyd 127.0.0.1:8200';
+    await bed.root(3, `systemd-run -q --unit=front ${proxy}`);
+    const barred = `curl -sk -m 4 https://${bed.address(3)}:8443/v1/sys/health; [ $? = 35 ]`;
+    const { data } = await drill.execute(
+      0,
+      '--check',
+      write,
+      '--check',
+      barred,
+      '--check',
+      `ssh ${bed.name(3)} sudo sh <leave.sh`,
+    );
     assert.deepEqual([data.restore?.cut?.isProven, await term(), await hasClaimed()], [true, before, false]);
     assert.equal(await counted(), 0);
     assert.equal((await bed.tryRoot(3, 'pgrep -x -f "sleep 777"')).stdout, '');
+    await bed.root(3, 'systemctl stop front.socket front.service');
   });
 
   it('refuses a member of production that has lost its disk', async () => {

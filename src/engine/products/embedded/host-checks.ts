@@ -45,7 +45,7 @@ export const hostChecks: HostChecks = {
 async function readConfig({
   readConfiguration,
   hostname,
-}: ConfiguredServer): Promise<NodeConfig | InspectorError | null> {
+}: Pick<ConfiguredServer, 'readConfiguration' | 'hostname'>): Promise<NodeConfig | InspectorError | null> {
   const found = await readConfiguration();
   if (found === null) return null;
   const name = await hostname();

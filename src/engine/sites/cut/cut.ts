@@ -65,6 +65,8 @@ export interface Cut {
    * @param onIdle May be called once, when the probe only waits for answers that must not come.
    */
   probe(servers: CutServers, request: CutRequest, onIdle?: () => void): Promise<CutProof>;
+  /** Says why the cut does not apply to the servers that now run, or returns null. Absent if it applies to any. */
+  findEscape?(servers: CutServers): Promise<string | null>;
   /**
    * It only reads, and is fast where there is no drill, because every `recover run` calls it.
    * @throws {InspectorError} If it cannot tell.

@@ -12,13 +12,14 @@ import { joinAddress } from '../../system/route.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { type Host, HostError, type Reach } from '../host.ts';
 import { loadScript } from '../kept-rules/kept-rules.ts';
+import type { HostServer } from '../servers/find-server.ts';
 import { runTask } from '../task.ts';
 import { tryConnection } from '../try-connection.ts';
 import type { Cut, CutProof, CutRequest, CutServers, CutState } from './cut.ts';
 import { parseProbeCount, PROBE_PORT, renderHostRules, renderServerRules } from './firewall.ts';
 import { type HostCutPlan, planHostCuts } from './host-plan.ts';
 import { spellAddress, surveyForCut } from './host-survey.ts';
-import type { Account } from './neighbours.ts';
+import { type Account, readNeighbours, runsAs } from './neighbours.ts';
 import { planNewLogin } from './new-login.ts';
 
 const PROBE_MS = 2000;
@@ -102,13 +103,25 @@ function tryAs(host: Host, account: Account | null, address: string): Promise<Re
   return tryConnection({ run }, address, PROBE_MS);
 }
 
+async function findOtherUser(
+  server: HostServer,
+  account: Account | null,
+  pids: readonly number[],
+): Promise<string | null> {
+  if (account === null || runsAs(await readNeighbours(server), account, pids)) return null;
+  return `the server on ${server.host.name} does not run as ${account.name}, to whom the cut applies`;
+}
+
 /** A refusal alone could come from the other end, so the rule's own counter has to rise. */
-async function probeFrom(host: Host) {
+async function probeFrom(server: HostServer) {
+  const { host } = server;
   const { probeAddress, exceptions, gap, count, account } = await readCount(host);
   const address = probeAddress === null ? '' : joinAddress(probeAddress, PROBE_PORT);
   const findDoubt = async (): Promise<string | null> => {
     if (count === null || address === '') return gap ?? `the rules on ${host.name} are not in force`;
-    const reach = await tryAs(host, account, address);
+    // Making the cut has reloaded systemd, which may have brought a changed unit into force.
+    const [reach, escape] = await Promise.all([tryAs(host, account, address), findOtherUser(server, account, [])]);
+    if (escape !== null) return escape;
     if (reach === null) return `no program on ${host.name} can try a connection`;
     if (reach === 'open') return `${host.name} has reached ${address} despite the cut`;
     const isCounted = ((await readCount(host)).count ?? 0) > count;
@@ -151,7 +164,7 @@ export const HOST_CUT: Cut = {
   },
 
   async probe(servers): Promise<CutProof> {
-    const probes = await settleAll(servers.map(({ host }) => probeFrom(host)));
+    const probes = await settleAll(servers.map(probeFrom));
     const doubts = probes.flatMap(({ doubt }) => doubt ?? []);
     const addresses = showList([...new Set(probes.map(({ address }) => address))]);
     const who = probes.some(({ account }) => account !== null) ? "the server's user on each host" : 'each host';
@@ -160,6 +173,16 @@ export const HOST_CUT: Cut = {
       detail: doubts[0] ?? `${who} tried to connect to ${addresses}, and the cut counted and rejected that attempt`,
       exceptions: [...new Set(probes.flatMap(({ exceptions }) => exceptions))],
     };
+  },
+
+  async findEscape(servers) {
+    const escapes = await settleAll(
+      servers.map(async (server) => {
+        const [{ account }, pids = []] = await Promise.all([readCount(server.host), server.findPids?.()]);
+        return findOtherUser(server, account, pids);
+      }),
+    );
+    return escapes.find((escape) => escape !== null) ?? null;
   },
 
   read: (servers) => settleAll(servers.map(({ host }) => readState(host))),

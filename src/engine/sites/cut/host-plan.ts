@@ -127,6 +127,10 @@ function listWarnings(survey: CutSurvey, open: readonly AllowedAddress[], member
     isWholeHost &&
       networkMounts.length > 0 &&
       `${host} uses storage on the network (${printable(showList(networkMounts))}), which hangs during the cut unless --allow-address names its servers.`,
+    !isWholeHost &&
+      survey.loginUid !== 0 &&
+      listRootPrograms(survey).length > 0 &&
+      `On ${host}, a command cannot connect to the copy through sudo, because root also runs ${showList(listRootPrograms(survey))} there.`,
     foreign.length > 0 &&
       `The server on ${host} advertises ${showList(foreign)}, which that host does not have. The other members reach it there only if --allow-address names it.`,
     names.length > 0 &&
@@ -135,6 +139,11 @@ function listWarnings(survey: CutSurvey, open: readonly AllowedAddress[], member
 }
 
 const isCutWhole = ({ neighbours }: CutSurvey): boolean => typeof neighbours.account === 'string';
+
+/** Such a program may be a proxy or a client of the local server. Without one, the operator can use sudo for a check. */
+function listRootPrograms({ neighbours }: CutSurvey): string[] {
+  return distinct((neighbours.sockets ?? []).filter(({ uid }) => uid === 0).map(({ program }) => printable(program)));
+}
 
 /** The traffic of the copy alone, for hosts whose other programs are not cut off. */
 function passCopy({ ports }: CutSurvey, all: readonly CutSurvey[], callers: readonly string[]) {
@@ -185,7 +194,7 @@ export function planHostCuts(
     ];
     const probeAddress = chooseProbeAddress(survey, passages);
     const unknown = request.allowed.filter((each) => (survey.allowed[each.host] ?? []).length === 0);
-    const trusted = distinct([0, loginUid ?? 0]);
+    const trusted = distinct([...(listRootPrograms(survey).length === 0 ? [0] : []), loginUid ?? 0]);
     return {
       survey,
       ofServer: typeof account === 'string' ? null : { uid: account.uid, trusted, ports, barred: copy.barred },
@@ -194,7 +203,11 @@ export function planHostCuts(
       probeAddress,
       exceptions: isWholeHost
         ? ['ssh logins to the hosts', ...dns.exceptions, 'DHCP, NTP, VRRP and neighbour discovery']
-        : [...dns.exceptions, 'the Unix sockets of the hosts'],
+        : [
+            ...dns.exceptions,
+            'the Unix sockets of the hosts',
+            `connections to the copy by ${trusted.includes(0) ? 'root and ' : ''}the login user on the hosts`,
+          ],
       gap: findGap(survey, probeAddress, open),
       warnings: listWarnings(survey, open, members),
       obstacles: [

@@ -52,15 +52,28 @@ function parseLogin(connection: string): CutSurvey['login'] {
   return from !== undefined && to !== undefined && /^\d{1,5}$/.test(port) ? { from, to, port: Number(port) } : null;
 }
 
-export async function surveyForCut(server: HostServer, request: CutRequest): Promise<CutSurvey> {
-  const { host, product, settings } = server;
-  const rules = await product.loadJoinRules();
+const split = (addresses: readonly string[]) => addresses.map((each) => splitAddress(addressOf(each)));
+
+/** Where the settings of a server let it listen, and what they advertise. */
+async function readAddresses(server: HostServer) {
+  const { product, settings } = server;
+  const [rules, checks] = await Promise.all([product.loadJoinRules(), product.health.loadHostChecks?.()]);
   const installed = installedServer(server);
   const identity = await rules.identity(installed);
   const listener = product.client.readListener(settings);
-  const split = (addresses: readonly string[]) => addresses.map((each) => splitAddress(addressOf(each)));
   const peers = split(identity.address?.split(',') ?? []);
   const clients = split(listener?.advertised == null ? [] : [listener.advertised]);
+  const configured = (await checks?.listeners({ ...installed, readConfiguration: async () => null })) ?? [];
+  const named = [...peers, ...clients, ...split(configured.map(({ address }) => address))].map(({ port }) => port);
+  const all = new Set([listener?.port ?? 0, ...named, ...(rules.ways?.listPeerPorts(installed.settings) ?? [])]);
+  const ports = [...all].filter((port) => Number.isInteger(port) && port > 0 && port < 65_536);
+  const usesUnixSockets = [...installed.settings.values()].some((value) => value.includes('unix://'));
+  return { peers, clients, clientPort: listener?.port ?? null, ports, usesUnixSockets };
+}
+
+export async function surveyForCut(server: HostServer, request: CutRequest): Promise<CutSurvey> {
+  const { host, product } = server;
+  const { peers, clients, clientPort, ports, usesUnixSockets } = await readAddresses(server);
   const names = [...peers, ...clients, ...request.allowed].map((each) => each.host);
   const task = 'look at the network';
   const [output, session, { own, resolved }, others, pids = null] = await Promise.all([
@@ -73,10 +86,6 @@ export async function surveyForCut(server: HostServer, request: CutRequest): Pro
   ]);
   const [uid = '', connection = ''] = session.split('\n');
   const loginUid = /^\d+$/.test(uid) ? Number(uid) : null;
-  const named = [listener?.port ?? 0, ...[...peers, ...clients].map(({ port }) => port)];
-  const ports = [...new Set([...named, ...(rules.ways?.listPeerPorts(installed.settings) ?? [])])].filter(
-    (port) => Number.isInteger(port) && port > 0 && port < 65_536,
-  );
   const values = (key: string): string[] => valuesIn(output, key);
   const resolve = (name: string): string[] =>
     (Object.hasOwn(resolved, name) ? (resolved[name] ?? []) : []).flatMap(spellAddress);
@@ -97,14 +106,14 @@ export async function surveyForCut(server: HostServer, request: CutRequest): Pro
     added: values('added').flatMap(spellAddress),
     peerAddresses: peers.flatMap((each) => resolve(each.host)),
     clientAddresses: clients.flatMap((each) => resolve(each.host)),
-    clientPort: listener?.port ?? null,
+    clientPort,
     ports,
     loginUid,
     actsOutside: product.recovery.copy.effects.length > 0,
     neighbours: parseNeighbours(others, {
       kind: server.service.kind,
       isPlain: server.program?.length === 1,
-      usesUnixSockets: [...installed.settings.values()].some((value) => value.includes('unix://')),
+      usesUnixSockets,
       ports,
       pids,
       loginUid,

@@ -26,13 +26,13 @@ export function refuseSharedHost(survey: CutSurvey, request: CutRequest): Refuse
     return [
       new RefusedError(
         'target-in-use',
-        `the stopped server on ${host} has left processes in its unit (${neighbours.strays.slice(0, 5).join(', ')}), which the clean-up would end`,
+        `an earlier run of the server on ${host} has left processes in its unit (${neighbours.strays.slice(0, 5).join(', ')}), which the clean-up would end`,
         'Nothing was changed. End them, or name another spare',
       ),
     ];
   const harm = request.overrides?.includes('host-shared') === true ? null : findHarm(survey);
   if (harm === null) return [];
-  const hint = `Nothing was changed. ${harm.remedy}. If production can do without that for the time of the drill, add --override host-shared`;
+  const hint = `Nothing was changed. ${harm.remedy}. If you know that production is not affected, add --override host-shared`;
   return [new RefusedError('host-shared', harm.reason, hint)];
 }
 
@@ -44,7 +44,15 @@ function findHarm(survey: CutSurvey): { reason: string; remedy: string } | null 
       reason: `keepalived on ${host} follows scripts or processes, so a healthy copy could make it claim an address of production`,
       remedy: 'Stop keepalived there for the drill, or name another spare',
     };
-  if (typeof account !== 'string' || program === null) return null;
+  if (program === null) return null;
+  if (typeof account !== 'string') {
+    const doors = (sockets ?? []).filter(({ uid, isDoor }) => isDoor && uid === survey.loginUid);
+    if (doors.length === 0) return null;
+    return {
+      reason: `clients of production could reach the copy on ${host} through ${printable(showList([...new Set(doors.map((each) => each.program))]))}, because the cut lets the user of your login through`,
+      remedy: 'Log in as a user who runs no servers there',
+    };
+  }
   const whole = `the cut cannot be limited to the server on ${host}, because ${printable(account)}`;
   if (sockets === null)
     return { reason: `${whole}. Without ss, it is unknown what else it would hurt`, remedy: 'Install iproute2 there' };

@@ -196,13 +196,24 @@ class TargetDrill {
 
   private async check(attempt: RestoreAttempt): Promise<void> {
     const { source, signal } = this.request;
-    const { servers, access } = await this.findServers();
+    const { servers, access, cut } = await this.findServers();
     const counting = withConnection(access.open(servers), async (cluster) => cluster.contents?.({ timeoutMs: ASK_MS }));
     // The volume of a running container may be open for reading only.
     const marking = servers.map(({ data }) =>
       unlessFailed(listData(data).then((listing) => markCopy(listing, attempt.runId))),
     );
-    const [seen, contents] = await Promise.all([identifyServers(servers, access), unlessFailed(counting), ...marking]);
+    const [seen, contents, escape = null] = await Promise.all([
+      identifyServers(servers, access),
+      unlessFailed(counting),
+      attempt.restore.cut?.isProven === true ? cut.findEscape?.(servers) : null,
+      ...marking,
+    ]);
+    if (escape !== null) {
+      attempt.restore.cut = { isProven: false, detail: escape, allowed: [] };
+      attempt.recorder.check('the cut applies to the running servers', null, escape);
+      const refusal = refuseOpenCut(servers, this.request, escape);
+      if (refusal !== null) throw refusal;
+    }
     attempt.restore.keys = contents?.keys ?? null;
     attempt.hosts = attempt.hosts.map((row) => {
       const { state, identity } = seen.find(({ name }) => name === row.host) ?? {};

@@ -3,7 +3,7 @@ import { parseAllowedAddress } from '../../../../../src/cli/flags/restore-drill.
 import { productNamed } from '../../../../../src/engine/products/index.ts';
 import { planHostCuts } from '../../../../../src/engine/sites/cut/host-plan.ts';
 import type { CutSurvey } from '../../../../../src/engine/sites/cut/host-survey.ts';
-import { type KnownServer, parseNeighbours } from '../../../../../src/engine/sites/cut/neighbours.ts';
+import { type KnownServer, parseNeighbours, runsAs } from '../../../../../src/engine/sites/cut/neighbours.ts';
 import { openKeyServices } from '../../../../../src/engine/workflows/drill/restore/containment.ts';
 import { blameSetting } from '../../../../../src/engine/workflows/drill/restore/explain-failure.ts';
 import { showAllowed } from '../../../../../src/engine/workflows/drill/restore/request.ts';
@@ -57,6 +57,9 @@ describe('the cut of hosts, with facts that the test builds', () => {
       [['account 1000 1000']],
       [['privileged yes']],
       [['DynamicUser yes']],
+      [['NeedDaemonReload yes']],
+      [['wrapper yes']],
+      [['start ExecStart={ path=/bin/sh ; argv[]=/bin/sh -c exec sudo vault server ; }']],
       [['NetworkNamespacePath /run/netns/a']],
       [['owned 90', socket('127.0.0.1:8100', '0.0.0.0:*', 'vault')]],
       [[socket('192.0.2.60:8200', '0.0.0.0:*', 'haproxy')]],
@@ -86,9 +89,26 @@ describe('the cut of hosts, with facts that the test builds', () => {
   });
 
   it('refuses a unit with processes that are not those of the drill, but never a clean-up', () => {
-    const strays = ['ActiveState inactive', 'left 12'];
+    const running = ['MainPID 70', 'child 70 1', 'child 71 70', 'inside 70', 'inside 71'];
+    assert.deepEqual(plan([survey(1, running)]).obstacles, []);
+    const strays = [...running, 'child 12 1', 'inside 12'];
     assert.match(plan([survey(1, strays)]).obstacles[0]?.message ?? '', /left processes in its unit \(12\)/);
     assert.deepEqual(plan([survey(1, [...strays, ...ROOT, 'container veth1', 'remains yes'])]).obstacles, []);
+  });
+
+  it('lets no user through to the copy who runs a program that may be a proxy', () => {
+    const door = (program: string, uid = '') =>
+      `socket tcp LISTEN 0 9 *:8443 *:* users:(("${program}",pid=1,fd=3))${uid} ino:1`;
+    assert.deepEqual(plan([survey(1, [door('haproxy', ' uid:99')])]).ofServer?.trusted, [0, 1000]);
+    assert.deepEqual(plan([survey(1, [door('systemd')])]).ofServer?.trusted, [1000]);
+    assert.match(plan([survey(1, [door('socat', ' uid:1000')])]).obstacles[0]?.message ?? '', /host-shared.*socat/);
+  });
+
+  it('notices a server that has started under another user', () => {
+    const account = { name: 'vault', uid: 990, gid: 990 };
+    const runs = (...lines: string[]) => runsAs([...lines, 'inside 70'].join('\n'), account, [70]);
+    const answers = [runs('account 990 990', 'owned 70'), runs('account 990 990'), runs('account 0 0', 'owned 70')];
+    assert.deepEqual(answers, [true, false, false]);
   });
 
   it('keeps an address of the host from the server, or does not call the cut proven', () => {
