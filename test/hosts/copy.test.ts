@@ -106,9 +106,12 @@ describe('a copy of Vault on a host', function () {
   });
 
   it('passes over a host that is short of memory, and is refused if all are', async () => {
-    const starve =
-      "printf 'MemTotal: 2000000 kB\\nMemAvailable: 300000 kB\\n' >/run/few; mount --bind /run/few /proc/meminfo";
-    await Promise.all([2, 3].map((n) => bed().root(n, starve)));
+    const setAvailable = (n, kib) =>
+      bed().root(n, 'printf "MemTotal: 2000000 kB\\nMemAvailable: %s kB\\n" "$1" >/run/meminfo', String(kib));
+    for (const n of [1, 2, 3]) {
+      await setAvailable(n, n === 1 ? 1_500_000 : 300_000);
+      await bed().root(n, 'mount --bind /run/meminfo /proc/meminfo');
+    }
     try {
       const refused = await bed().cli([...words(bed().hostFlags([2, 3])), '--shell']);
       assert.equal(refused.code, 4, refused.stderr);
@@ -116,8 +119,8 @@ describe('a copy of Vault on a host', function () {
       const { shell, n } = await open();
       assert.equal(n, 1);
       // The host's own server then needs the memory.
-      await bed().root(1, starve.replace('300000', '100000'));
-      await shell.waitForOutput(/the host was running out of memory/);
+      await setAvailable(1, 100_000);
+      await shell.waitForOutput(/the host was running out of memory/, 10_000);
       shell.child.stdin.end();
       await shell.ended;
       await awaitGone(1);

@@ -14,10 +14,11 @@ const END_MS = 15_000;
 const NOT_STARTED = [125, 126, 127];
 /** Vault's program may demand the second. It needs the first for the directory of an audit log. */
 const CAPABILITIES = ['--cap-drop=ALL', '--cap-add=DAC_OVERRIDE', '--cap-add=IPC_LOCK'];
-const RUN = [
-  ...['run', '--rm', `--label=${COPY_LABEL}=`, '--user=0', '--log-driver=none', '--no-healthcheck'],
+const CONFINED = [
+  ...[`--label=${COPY_LABEL}=`, '--user=0', '--log-driver=none', '--no-healthcheck'],
   ...['--security-opt=no-new-privileges', '--security-opt=label=disable', '--oom-score-adj=1000', ...CAPABILITIES],
 ];
+const RUN = ['run', '--rm', ...CONFINED];
 
 export const findPlaceInContainer: FindCopyPlace = async (server, needs) => {
   const { host } = server;
@@ -38,11 +39,17 @@ export const findPlaceInContainer: FindCopyPlace = async (server, needs) => {
 
   const name = `raft-inspector-copy-${randomBytes(4).toString('hex')}`;
   const keeperName = `${name}-keeper`;
+  // Podman would wait for a removal that it refuses as long as the server's container exists.
+  const keeping = engine.name === 'podman' ? ['run', ...CONFINED] : RUN;
   const runKeeper = (words: readonly string[], options: HostRunOptions) =>
-    machine.run(shellScript('sites/copy/shell/run-keeper.sh'), [name, keeperName, engine.program, ...RUN, ...words], {
-      ...options,
-      mayLeaveProcesses: true,
-    });
+    machine.run(
+      shellScript('sites/copy/shell/run-keeper.sh'),
+      [name, keeperName, engine.program, ...keeping, ...words],
+      {
+        ...options,
+        mayLeaveProcesses: true,
+      },
+    );
   const given = new AbortController();
   let keeper: Keeper | undefined;
   let running: Promise<CopyEnd> | undefined;

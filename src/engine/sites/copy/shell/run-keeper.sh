@@ -1,5 +1,5 @@
-# Runs the container that keeps a copy, and then removes both containers, even if the operator's process is gone. Podman
-# leaves a container behind whose namespaces another still used. Takes their names, and the command of the engine.
+# Runs the container that keeps a copy, and then removes both containers, even if the operator's process is gone.
+# Takes their names, and the command of the engine.
 server=$1 keeper=$2
 shift 2
 trap '' HUP PIPE TERM
