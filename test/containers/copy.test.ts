@@ -81,7 +81,7 @@ for (const [engine, product] of [
       const [name] = /raft-inspector-copy-\w+/.exec(shell.stderr);
       const pid = (await machine.engine('inspect', '--format={{.State.Pid}}', name)).trim();
       assert.equal(
-        (await machine.run('cat', `/proc/${pid}/net/route`)).split('\n').filter((row) => /^eth/.test(row)).length,
+        (await machine.run('cat', `/proc/${pid}/net/route`)).split('\n').filter((row) => row.startsWith('eth')).length,
         0,
       );
       assert.match((await bed().spawnCli(['doctor'], machine).ended).stderr, /in 3 containers/);

@@ -68,6 +68,11 @@ describe('a copy of Vault on a host', function () {
     const { shell, n } = await open();
     assert.equal((await callApi(bed(), n, 'sys/leader')).is_self, false);
     await waitFor('the copy to try to revoke its lease', async () => (await countAttempts(bed(), n)) > 0);
+    shell.child.stdin.write(`for n in $(seq 40); do ${READS.vault} & done | grep -o swordfish | wc -l\n`);
+    await shell.waitForOutput(/^40$/m);
+    const countProcesses = async () =>
+      Number(await bed().root(n, 'pgrep -c --ns "$(pgrep -x backup-copy)" --nslist pid'));
+    await waitFor('the processes of closed connections to end', async () => (await countProcesses()) < 15, 10_000);
     const listed = await bed().cli(['member', 'list', ...bed().hostFlags()]);
     assert.equal(listed.code, 0, listed.stderr);
     assert.doesNotMatch(listed.stderr, /WARNING/);

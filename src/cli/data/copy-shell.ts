@@ -31,7 +31,7 @@ export async function openCopyShell(
   findings: readonly Finding[],
   onStart: () => void,
 ): Promise<Answer<CopyShellData>> {
-  const { quiet, format } = manner();
+  const { quiet, verbose, format } = manner();
   const isTyped = isTerminal(0);
   const say = (text: string): void => showOnStderr((style) => (quiet ? [] : hang(style, '', text)));
   const data = await withContainedCopy(options, async (copy) => {
@@ -40,7 +40,12 @@ export async function openCopyShell(
     void copy.ended.then((reason) => isOpen && showWarning(`The copy has ended: ${reason}. Leave this shell`));
     const greet = (): void => {
       onStart();
-      showOnStderr((style) => findingLines(findings, style));
+      showOnStderr((style) =>
+        findingLines(
+          findings.filter(({ severity }) => verbose || severity !== 'info'),
+          style,
+        ),
+      );
       say(describeCopy(copy));
       if (isTyped) say('Your startup files were not read. Type exit to remove the copy and all that you change in it.');
     };

@@ -1,6 +1,7 @@
 // A copy in a pod of its own, for a laptop that has no server's program.
 import assert from 'node:assert/strict';
 import { skipWithout } from '../../helpers/skip-without.ts';
+import { METRICS } from '../../hosts/backup-helpers.ts';
 import { kubernetesMissing, useKubernetes, waitFor } from '../bed/bed.ts';
 import { enforcePolicies, policiesMissing } from '../bed/policies.ts';
 import { Operator } from '../operator.ts';
@@ -92,6 +93,19 @@ describe('a copy in a pod', function () {
       await assertNothingLeft(operator);
     });
 
+    it('ends by itself when the tool falls silent', async () => {
+      await setSecurity('privileged');
+      const { shell, pod } = await open(operator);
+      process.kill(shell.pid, 'SIGSTOP');
+      const readPhase = () => operator.workload.kubectl('get', 'pod', pod, '--output=jsonpath={.status.phase}');
+      await waitFor('the pod to end', async () => (await readPhase()) === 'Failed', 60_000, 2000).finally(
+        () => void shell.killGroup('SIGCONT'),
+      );
+      await shell.waitForOutput(/The copy has ended: .* was lost/, 30_000);
+      await leave(shell);
+      await assertNothingLeft(operator);
+    });
+
     it('runs under proven policies in a restricted namespace, unless another policy opens them', async function () {
       skipWithout(this, policiesMissing());
       await enforcePolicies(bed());
@@ -125,6 +139,33 @@ describe('a copy in a pod', function () {
       assert.equal(code, 4, stderr);
       assert.match(stderr.replaceAll(/\s+/g, ' '), /the NetworkPolicy all would let it reach/);
     });
+  });
+
+  it("lets a pod apply etcd's log", async function () {
+    const { workload, directory } = await deploy(this, 'bitnami', { podSecurity: 'privileged' });
+    const run = (words, options) =>
+      bed().spawnCli([...words, '--repo', 'repo', ...workload.flags()], { cwd: directory, ...options });
+    const shipper = run(['snapshot', 'follow', '--metrics', METRICS]);
+    const readCompleteMs = async () => {
+      const { stdout } = await bed().laptop(`curl -sf http://${METRICS}/metrics`);
+      return Number(/^raft_backup_complete_timestamp_seconds\S* (\S+)$/m.exec(stdout)[1]) * 1000;
+    };
+    try {
+      await waitFor('a snapshot', async () => (await readCompleteMs()) > 0);
+      await workload.write(7);
+      const writtenAt = Date.now();
+      await waitFor('the log', async () => (await readCompleteMs()) > writtenAt);
+    } finally {
+      await shipper.kill('SIGTERM');
+    }
+    const { code, stdout, stderr } = await run(['snapshot', 'rehearse', '--shell', '--verbose'], {
+      input: READS.etcd,
+      env: NO_PROGRAMS,
+    }).ended;
+    assert.equal(code, 0, stderr);
+    assert.match(stderr.replaceAll(/\s+/g, ' '), /applies the log/);
+    assert.equal(Number(JSON.parse(stdout).count), workload.keys);
+    await bed().removeWorkloads();
   });
 
   for (const product of ['etcd', 'consul'])

@@ -15,8 +15,14 @@ const NOT_STARTED = [125, 126, 127];
 /** Vault's program may demand the second. It needs the first for the directory of an audit log. */
 const CAPABILITIES = ['--cap-drop=ALL', '--cap-add=DAC_OVERRIDE', '--cap-add=IPC_LOCK'];
 const CONFINED = [
-  ...[`--label=${COPY_LABEL}=`, '--user=0', '--log-driver=none', '--no-healthcheck'],
-  ...['--security-opt=no-new-privileges', '--security-opt=label=disable', '--oom-score-adj=1000', ...CAPABILITIES],
+  `--label=${COPY_LABEL}=`,
+  '--user=0',
+  '--log-driver=none',
+  '--no-healthcheck',
+  '--security-opt=no-new-privileges',
+  '--security-opt=label=disable',
+  '--oom-score-adj=1000',
+  ...CAPABILITIES,
 ];
 const RUN = ['run', '--rm', ...CONFINED];
 
