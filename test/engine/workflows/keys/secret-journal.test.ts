@@ -8,6 +8,7 @@ import { chooseUndo } from '../../../../src/engine/workflows/keys/undo.ts';
 import { digestValue, ValueStore } from '../../../../src/engine/workflows/keys/values.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
+import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
 
 const SAMPLE = path.join(ROOT, 'fixtures/put-back');
 const CLUSTER = { product: 'vault', clusterId: 'sample' };
@@ -92,7 +93,7 @@ describe('a value on its way back', () => {
   });
 
   it('is encrypted if it does not fit into memory', function () {
-    if (process.platform !== 'linux') return this.skip();
+    skipUnlessLinux(this, '/proc');
     const store = new ValueStore();
     store.keep(Buffer.alloc(32 << 20));
     const values = [OURS, OURS, crypto.randomBytes(1001)];

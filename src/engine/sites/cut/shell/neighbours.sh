@@ -5,7 +5,7 @@
 ! has_remains || echo remains yes
 if [ -n "$1" ]; then
   systemctl show -p User,DynamicUser,PrivateNetwork,NetworkNamespacePath,NeedDaemonReload,NoNewPrivileges,MainPID,ControlPID \
-    -- "$1" | tr = ' '
+    -- "$1" | tr '=' ' '
   start=$(systemctl show -p ExecStart -- "$1")
   printf 'start %s\n' "$start"
   start=${start#*path=}
@@ -45,7 +45,7 @@ fi
 # A server that keeps failing has a new process by now.
 if [ -n "$1" ]; then
   list_unit_processes "$1" | while read -r pid; do echo inside "$pid"; done
-  systemctl show -p MainPID,ControlPID -- "$1" | tr = ' '
+  systemctl show -p MainPID,ControlPID -- "$1" | tr '=' ' '
 fi
 ip -o link show type veth 2>/dev/null | while read -r _ link rest; do
   case "$link $rest" in cali* | lxc* | *' master '*) echo container "$link" ;; esac
