@@ -6,6 +6,8 @@ export interface JoinTarget {
   readonly setting: string;
   /** `host:port`. Null if only the server can find it, as with a cloud discovery, whose text may hold a secret. */
   readonly address: string | null;
+  /** Set if it asks a directory at this `host:port` by default, and finds nothing if none is there. */
+  readonly directory?: string;
   /** Whether the API at that host speaks TLS. */
   readonly isSecure: boolean;
   /** Set if the entry is meant for other datacenters. */

@@ -63,9 +63,10 @@ export async function findOutsideJoins(
   const kept = list === undefined && !isRebuilt ? recorded : members;
   const named = [{ names: LOOPBACK, ports }, ...cluster.hosts.map((each) => placeServer(each, ways, [])), ...kept];
   const settled = [...named, ...placeMembers(cluster.silent ?? [], ports)];
+  const listed = await withoutIdleDirectories(server, ways.listTargets(settings), isRebuilt);
   const open = await withoutOwnWorkload(
     server,
-    ways.listTargets(settings).filter(({ address }) => address === null || !leadsTo(settled, address)),
+    listed.filter(({ address }) => address === null || !leadsTo(settled, address)),
   );
 
   const addressed = open.filter((target): target is AddressedTarget => target.address !== null);
@@ -105,6 +106,19 @@ function placeMembers(addresses: readonly string[], ports: readonly number[]): S
     const { host, port } = splitAddress(addressOf(address));
     return { names: [host], ports: [port, ...ports] };
   });
+}
+
+/** A directory lists the cluster that a server was set up for, which is another one only after a rebuild. */
+async function withoutIdleDirectories({ host }: HostServer, targets: readonly JoinTarget[], isRebuilt: boolean) {
+  const isUsed = async ({ directory }: JoinTarget): Promise<boolean> => {
+    if (directory === undefined) return true;
+    if (!isRebuilt) return false;
+    // A stopped container has no network from which to try it.
+    if (!host.abilities.showsMachine) return !LOOPBACK.includes(hostOf(directory));
+    return ['open', null].includes(await unlessFailed(host.reach(directory, REACH_MS)));
+  };
+  const areUsed = await Promise.all(targets.map(isUsed));
+  return targets.filter((_, at) => areUsed[at]);
 }
 
 /** The names of a StatefulSet's pods and of its own Service need no pod from which to try them. */

@@ -164,6 +164,8 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
   for (const [name, value] of document.readBlock('acl', ['enabled', 'default-policy', 'enable-token-persistence']))
     settings.set(`acl.${name}`, value);
   for (const [name, value] of document.readBlock('client', ['enabled'])) settings.set(`client.${name}`, value);
+  for (const [name, value] of document.readBlock('consul', ['address', 'server-auto-join']))
+    settings.set(`consul.${name}`, value);
   addAgentTokenSetting(settings, document);
   addJoinList(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);

@@ -106,7 +106,7 @@ const consul = agentWays({
   scope: (settings) => `dc=${encodeURIComponent((firstSetting(settings, 'datacenter') ?? 'dc1').toLowerCase())}`,
 });
 
-const nomad = agentWays({
+const nomadAgent = agentWays({
   kind: 'nomad',
   lists: [
     ['retry-join', 'retry_join'],
@@ -119,6 +119,20 @@ const nomad = agentWays({
   },
   scope: (settings) => `region=${encodeURIComponent(firstSetting(settings, 'region') ?? 'global')}`,
 });
+
+/** Unless that is turned off, a server also joins those that Consul lists (nomad/server.go `setupConsulSyncer`). */
+const nomad: JoinWays = {
+  ...nomadAgent,
+  listTargets(settings) {
+    const listed = nomadAgent.listTargets(settings);
+    if (settings.get('consul.server-auto-join') === 'false') return listed;
+    const directory = parseTarget(addressOf(settings.get('consul.address') ?? '127.0.0.1'), 8500);
+    return [
+      ...listed,
+      { setting: 'server_auto_join', address: null, isSecure: false, ...(directory && { directory }) },
+    ];
+  },
+};
 
 const SEAL = z.object({ initialized: z.boolean() });
 const LEADER = z.object({ isself: z.boolean(), leaderaddress: z.string(), leaderclusteraddress: z.string() });

@@ -90,6 +90,20 @@ describe('the addresses that join settings lead to', () => {
       assert.deepEqual((await findOutsideJoins(hosts[0], { hosts, isRebuilt: true }, null)).obstacles, []);
   });
 
+  it('are unknown for a rebuilt Nomad whose host has a Consul agent, unless it does not ask that', async () => {
+    const warn = async (block: string, answer: string, isRebuilt = true) => {
+      const found = await configure({ 'nomad.hcl': `data_dir = "@/data"\nserver { enabled = true }\n${block}` }).find(
+        'nomad.hcl',
+      );
+      const reach = async (address: string) => (address === '127.0.0.1:8500' ? answer : 'silent');
+      const hosts = [{ ...found, host: { ...found.host, reach } }];
+      return (await findOutsideJoins(hosts[0], { hosts, isRebuilt }, null)).warnings.join();
+    };
+    assert.match(await warn('', 'open'), /where all of server_auto_join on db-1 leads/);
+    const quiet = [warn('', 'closed'), warn('', 'open', false), warn('consul { server_auto_join = false }', 'open')];
+    assert.deepEqual(await Promise.all(quiet), ['', '', '']);
+  });
+
   it('are unknown with a discovery, whose text is not shown', async () => {
     const discovery = '"provider=aws secret_access_key=hidden"';
     for (const [name, text] of Object.entries({
