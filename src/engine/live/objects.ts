@@ -46,9 +46,14 @@ export interface ObjectChange extends ConditionalChange {
   readonly attachment?: Uint8Array | undefined;
 }
 
+export interface StampedValue extends KvFound {
+  /** Tells this write from any other that has had the same revision. Only some objects have one. */
+  readonly stamp?: string | undefined;
+}
+
 /** The calls with which keys are put back. */
 export interface KeyWriter {
-  get(key: Uint8Array, options: ReadOptions): Promise<{ readonly found: KvFound | null } & KvAttributes>;
+  get(key: Uint8Array, options: ReadOptions): Promise<{ readonly found: StampedValue | null } & KvAttributes>;
   /** Returns the revision of each change, or null if its key has changed meanwhile. */
   changeIf(changes: readonly ObjectChange[], options: CallTime): Promise<(number | null)[]>;
 }
@@ -82,6 +87,8 @@ export interface ObjectAccess extends KeyWriter {
   keepsRevision(key: string, revision: number): Promise<boolean>;
   /** Null if that revision is gone. */
   readRevision(key: string, revision: number): Promise<Uint8Array | null>;
+  /** That of the last write of `changeIf` to this key. */
+  stampOf(key: string): string | undefined;
   /** What the changes so far could not do, although their values were written. */
   readonly shortfalls: readonly Finding[];
 }

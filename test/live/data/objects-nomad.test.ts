@@ -155,6 +155,20 @@ describe('live: kv restore for Nomad', function () {
     assert.deepEqual([await get('raced', 'shop'), (await getJob('raced')).TaskGroups[0].Count], [{ n: '2' }, 3]);
   });
 
+  it('undoes a job that Nomad stores otherwise than the backup has it', async () => {
+    const periodic = 'type = "batch"\nperiodic { crons = ["0 0 29 2 *"] }';
+    client(['job', 'run', '-detach', '-'], jobFile('cron', 'shop', 1).replace(/update .*/, periodic));
+    await nomad.call('POST', 'job/cron/periodic/force?namespace=shop');
+    // A launched job loses its parent when it is registered.
+    const [{ ID }] = await nomad.call('GET', 'jobs?namespace=shop&prefix=cron/');
+    const time = await nomad.moment();
+    for (const id of [ID, 'cron']) await nomad.call('DELETE', `job/${id}?namespace=shop&purge=true`);
+    await nomad.shipped();
+    const { journal } = nomad.restore(['--job', ID, '--job', 'cron', '--before', time, '--execute']).data;
+    const undone = nomad.undo(journal, ['--execute']);
+    assert.deepEqual([Object.values(undone.actions), await getJob(ID)], [['delete', 'delete'], null]);
+  });
+
   it('says in the preview that a job would be rejected', async () => {
     await nomad.call('PUT', 'node/pool/gpu', { Name: 'gpu' });
     client(

@@ -36,7 +36,7 @@ describe('live: kv restore for Vault', function () {
     for (const mount of ['secret', 'dropped'])
       await until('a mount', () => vault.call('POST', `${mount}/data/db`, { data: OLD }).catch(() => null), 30_000);
     const odd = `shop/${encodeURIComponent(ODD_NAME).replace('%2F', '/')}`;
-    const deleted = ['shop/deleted', odd, 'shopping', 'narrow/deleted', 'late', 'killed', 'last'];
+    const deleted = ['shop/deleted', odd, 'shopping', 'narrow/deleted', 'late', 'killed', 'last', 'reborn'];
     const overwritten = ['shop/overwritten', 'narrow/overwritten', 'single'];
     for (const path of [...deleted, ...overwritten, 'shop/destroyed', 'shop/purged', 'shop/kept']) await put(path, OLD);
     await vault.call('POST', 'secret/metadata/shop/purged', { custom_metadata: { owner: 'shop' }, max_versions: 4 });
@@ -159,6 +159,19 @@ describe('live: kv restore for Vault', function () {
       return { status: reply.status, body: await reply.text() };
     };
     assert.equal(await new KvMount(ask, 'secret/', 2).write('secret/raced', '{"a":1}', 2), null);
+  });
+
+  it('does not undo a later secret that has the same version number', async () => {
+    const restore = () => vault.restore(['--prefix', 'secret/reborn', '--before', point, '--execute']).data.journal;
+    const purge = () => vault.call('DELETE', 'secret/metadata/reborn');
+    await purge();
+    const journal = restore();
+    for (const [token, value] of Object.entries({ admin: NEW, root: OLD })) {
+      await purge();
+      await put('reborn', value);
+      assert.deepEqual(vault.undo(journal, ['--execute'], 0, token).actions, { 'secret/reborn': 'changed' });
+      assert.deepEqual(await get('reborn'), value);
+    }
   });
 
   it('does not count on a version that Vault would drop', async () => {

@@ -20,7 +20,11 @@ const INTENT = z.object({
 const LINE = z.discriminatedUnion('event', [
   z.object({ event: z.literal('kv-restore'), at: z.string(), product: z.string(), clusterId: z.string().nullable() }),
   z.object({ event: z.literal('writing'), keys: z.array(INTENT), hidden: HIDDEN.optional() }),
-  z.object({ event: z.literal('written'), revisions: z.array(z.number().nullable()) }),
+  z.object({
+    event: z.literal('written'),
+    revisions: z.array(z.number().nullable()),
+    stamps: z.array(z.string().nullable()).optional(),
+  }),
 ]);
 
 /** A write that is about to be sent. */
@@ -34,6 +38,8 @@ export interface Intent {
 export interface RecordedWrite extends Omit<Intent, 'digest'> {
   /** Undefined if the write may have taken effect, and 0 if the cluster does not number its writes. */
   readonly revision: number | undefined;
+  /** As in `StampedValue`. */
+  readonly stamp?: string | undefined;
   /** Whether the written value has this digest. Null if the key of the digests is not at hand. */
   readonly hasDigest: ((digest: string) => boolean) | null;
 }
@@ -98,8 +104,8 @@ export class PutBackJournal {
     this.recorder.append(line);
   }
 
-  end(revisions: (number | null)[]): void {
-    this.recorder.append({ event: 'written', revisions });
+  end(revisions: (number | null)[], stamps: (string | null)[] = []): void {
+    this.recorder.append({ event: 'written', revisions, ...(stamps.some(Boolean) && { stamps }) });
   }
 
   /** The writes that took effect, and those that may have. @throws {RefusedError} `wrong-key`. */
@@ -113,8 +119,9 @@ export class PutBackJournal {
       if (line.event !== 'writing') continue;
       const next = lines[at + 1];
       for (const [place, write] of (await this.reveal(line)).entries()) {
-        const revision = next?.event === 'written' ? next.revisions[place] : undefined;
-        if (revision !== null) writes.set(write.key, { ...write, revision });
+        const result = next?.event === 'written' ? next : undefined;
+        const [revision, stamp] = [result?.revisions[place], result?.stamps?.[place] ?? undefined];
+        if (revision !== null) writes.set(write.key, { ...write, revision, stamp });
       }
     }
     return [...writes.values()];

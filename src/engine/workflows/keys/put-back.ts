@@ -252,7 +252,10 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
       ...(target.objects && { expected: replaced?.value.read(), attachment: attachment?.read() }),
     }));
     const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS });
-    journal.end(revisions);
+    journal.end(
+      revisions,
+      batch.map(({ candidate }) => target.objects?.stampOf(keyName(candidate.change.key)) ?? null),
+    );
     for (const [at, planned] of batch.entries()) if (revisions[at] === null) planned.action = 'conflict';
     done += batch.length;
     target.progress?.(0, 0, `${done} of ${due.length} keys written`);

@@ -1,7 +1,7 @@
 // Takes back the writes that a journal of `kv restore` records.
 import { type Key, keyToBytes } from '../../disk/keys.ts';
+import type { StampedValue } from '../../live/objects.ts';
 import type { Finding } from '../../model/finding.ts';
-import type { KvFound } from '../../model/kv.ts';
 import { inParallel } from '../../system/parallel.ts';
 import type { PutBackJournal, RecordedWrite } from './journal.ts';
 import { CALL_MS, keyName, readKey, READS_AT_ONCE, type Target } from './target.ts';
@@ -43,15 +43,17 @@ async function readReplaced({ key, replaced }: RecordedWrite, { objects }: Targe
 
 /** @param before As `readReplaced` returns it. */
 export function chooseUndo(
-  { revision, hasDigest }: Pick<RecordedWrite, 'revision' | 'hasDigest'>,
-  found: KvFound | null,
+  { revision, stamp, hasDigest }: Pick<RecordedWrite, 'revision' | 'stamp' | 'hasDigest'>,
+  found: StampedValue | null,
   before: Uint8Array | null | undefined,
 ): UndoAction {
   if (found === null) return before === null ? 'undone' : 'changed';
   const isAsBefore = before != null && Buffer.compare(before, found.value) === 0;
   const hasOurValue = hasDigest?.(digestValue(found.value));
+  // A revision can come again, after a secret has lost its metadata or the cluster was restored.
+  const isSameWrite = stamp === undefined ? hasOurValue !== false : stamp === found.stamp;
   // Without an answer to the write, or where writes are not numbered, only the value shows whose write it is.
-  const isOurs = revision ? revision === found.revision && hasOurValue !== false : hasOurValue;
+  const isOurs = revision ? revision === found.revision && isSameWrite : hasOurValue;
   if (isOurs === true) return before === undefined ? 'version-gone' : before === null ? 'delete' : 'revert';
   return isAsBefore ? 'undone' : isOurs === undefined ? 'unverified' : 'changed';
 }

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { type ExactJsonObject, isJsonObject, parseExactJson, writeExactJson } from '../../../formats/json/exact.ts';
-import { KeysUnavailableError } from '../../../live/failures.ts';
+import { KeysUnavailableError, unlessFailed } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
   FoundObject,
@@ -52,6 +52,7 @@ interface Name {
 
 export class NomadObjects implements ObjectAccess {
   readonly shortfalls = [];
+  private readonly stamps = new Map<string, string>();
 
   /** @param region The one that the operator has named. */
   constructor(
@@ -175,6 +176,10 @@ export class NomadObjects implements ObjectAccess {
     return null;
   }
 
+  stampOf(key: string): string | undefined {
+    return this.stamps.get(key);
+  }
+
   private async list<T>(kind: string, schema: z.ZodType<T[] | null>, namespace: string, prefix: string): Promise<T[]> {
     const rows: T[] = [];
     for (let next_token = ''; ;) {
@@ -235,9 +240,16 @@ export class NomadObjects implements ObjectAccess {
     const source = attachment === undefined ? '' : `,"Submission":${toText(attachment)}`;
     const body = `{"Job":${toText(value)},"EnforceIndex":true,"JobModifyIndex":${revision}${source}}`;
     const answer = await this.call('write', name, { method: 'POST', body, also: REJECTED });
-    if (!REJECTED.includes(answer.status)) return Number(parseObject(answer)['JobModifyIndex']);
+    if (!REJECTED.includes(answer.status)) return this.noteJob(name, Number(parseObject(answer)['JobModifyIndex']));
     if (/Enforcing job modify index/.test(answer.body)) return null;
     throw toHttpFailure(answer, `write the ${toKey(name)}`, APIS.nomad, 'possible');
+  }
+
+  /** Nomad may store another text than it was sent, as for a job of an older release, so the value cannot identify it. */
+  private async noteJob(name: Name, revision: number): Promise<number> {
+    const stored = await unlessFailed(this.read(name));
+    if (stored && Number(stored['JobModifyIndex']) === revision) this.stamps.set(toKey(name), stampJob(stored));
+    return revision;
   }
 
   private call(verb: Verb, name: Name, call: ObjectCall, part = '', query = ''): Promise<Answer> {
@@ -270,8 +282,12 @@ function parseName(key: string): Name {
 
 function toFound({ kind }: Name, stored: ExactJsonObject) {
   return kind === 'job'
-    ? { value: toSpecification(stored), revision: Number(stored['JobModifyIndex']) }
+    ? { value: toSpecification(stored), revision: Number(stored['JobModifyIndex']), stamp: stampJob(stored) }
     : { value: Buffer.from(writeExactJson(stored['Items'] ?? {})), revision: Number(stored['ModifyIndex']) };
+}
+
+function stampJob(job: ExactJsonObject): string {
+  return writeExactJson(job['SubmitTime'] ?? null);
 }
 
 function parseObject({ body, endpoint }: Answer): ExactJsonObject {

@@ -11,11 +11,12 @@ const BAD_REQUEST = 400;
 
 const VERSION = z.object({
   version: z.number(),
+  created_time: z.string().optional(),
   deletion_time: z.string().default(''),
   custom_metadata: z.record(z.string(), z.string()).nullish(),
 });
 const READ = z.object({ data: z.object({ metadata: VERSION }) });
-const WRITTEN = z.object({ data: z.object({ version: z.number() }) });
+const WRITTEN = z.object({ data: VERSION });
 const NAMES = z.object({ data: z.object({ keys: z.array(z.string()) }) });
 const SETTINGS = z.object({
   data: z.object({
@@ -32,6 +33,8 @@ export interface Secret {
   readonly data: string | null;
   /** Also set for one that is deleted or destroyed. It is 0 in version 1, and for a secret without metadata. */
   readonly version: number;
+  /** When that version was written. The numbers begin again after the metadata was deleted, so only this identifies it. */
+  readonly createdAt?: string | undefined;
   /** When it was deleted, or is going to be. */
   readonly deletedAt: string | null;
   readonly customMetadata: Readonly<Record<string, string>> | null;
@@ -61,6 +64,7 @@ export class KvMount {
     const facts: Secret = {
       data: null,
       version: metadata?.version ?? 0,
+      createdAt: metadata?.created_time,
       deletedAt: metadata?.deletion_time || null,
       customMetadata: metadata?.custom_metadata ?? null,
     };
@@ -98,7 +102,7 @@ export class KvMount {
   }
 
   /** Returns the new version, or null if the current one is not `after`. Version 1 checks nothing, and returns 0. */
-  async write(key: string, data: string, after: number): Promise<number | null> {
+  async write(key: string, data: string, after: number): Promise<Pick<Secret, 'version' | 'createdAt'> | null> {
     const [what, route] = [`write ${key}`, this.route('data', key)];
     const body = this.version === 1 ? data : `{"options":{"cas":${after}},"data":${data}}`;
     const answer = await this.call(what, route, 'create update', {
@@ -107,7 +111,10 @@ export class KvMount {
       also: [BAD_REQUEST],
       isUnguarded: this.version === 1,
     });
-    if (answer.status !== BAD_REQUEST) return this.version === 1 ? 0 : this.parse(WRITTEN, answer).data.version;
+    if (answer.status !== BAD_REQUEST) {
+      const written = this.version === 1 ? null : this.parse(WRITTEN, answer).data;
+      return { version: written?.version ?? 0, createdAt: written?.created_time };
+    }
     if (/check-and-set parameter did not match/.test(answer.body)) return null;
     throw toHttpFailure(answer, what, APIS.vault);
   }

@@ -41,6 +41,7 @@ export class VaultObjects implements ObjectAccess {
   private readonly mounts: KvMount[] = [];
   private readonly mountSettings = new Map<KvMount, Promise<KvSettings | null>>();
   private readonly withoutMetadata: string[] = [];
+  private readonly stamps = new Map<string, string | undefined>();
 
   constructor(
     private readonly ask: Ask,
@@ -103,8 +104,8 @@ export class VaultObjects implements ObjectAccess {
 
   async get(bytes: Uint8Array) {
     const key = toText(bytes);
-    const { data, version } = await (await this.requireMount(key)).read(key);
-    return { found: data === null ? null : { value: Buffer.from(data), revision: version } };
+    const { data, version, createdAt } = await (await this.requireMount(key)).read(key);
+    return { found: data === null ? null : { value: Buffer.from(data), revision: version, stamp: createdAt } };
   }
 
   changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
@@ -145,6 +146,10 @@ export class VaultObjects implements ObjectAccess {
     return data === null ? null : Buffer.from(data);
   }
 
+  stampOf(key: string): string | undefined {
+    return this.stamps.get(key);
+  }
+
   private async change({ key: bytes, revision, value, expected, attachment }: ObjectChange): Promise<number | null> {
     const key = toText(bytes);
     const mount = await this.requireMount(key);
@@ -154,7 +159,9 @@ export class VaultObjects implements ObjectAccess {
     if (now.data !== null && now.version !== revision) return null;
     if (value === null) return mount.delete(key, now.version).then(() => now.version);
     const written = await mount.write(key, toText(value), now.version);
-    const hadNoMetadata = mount.version !== 1 && written === 1;
+    if (written === null) return null;
+    this.stamps.set(key, written.createdAt);
+    const hadNoMetadata = mount.version !== 1 && written.version === 1;
     // The value is written, so a failure of its metadata must not make it look like a conflict or a failed write.
     if (
       hadNoMetadata &&
@@ -162,7 +169,7 @@ export class VaultObjects implements ObjectAccess {
       !(await unlessFailed(mount.writeMetadata(key, toText(attachment))))
     )
       this.withoutMetadata.push(key);
-    return written;
+    return written.version;
   }
 
   /** A token without the default policy may not ask. The write then shows its rights. */
