@@ -233,7 +233,7 @@ before the command ends.`;
   private async undo(journal: PutBackJournal, { execute }: RestoreFlags, target: Target, preview: Preview) {
     const again = withFlags(preview, { execute: true });
     if (execute) this.changing(again);
-    const { keys: results, findings } = await undoPutBack(journal, target, execute);
+    const { keys: results, findings } = await undoPutBack(journal, target, execute, again);
     const keys = results.map(({ key, action }) => ({ key: keyText(key, this.globals.redact), action }));
     const left = keys.filter(({ action }) => action === 'unverified' || action === 'version-gone').length;
     const fix = "Check them with the product's own client";

@@ -140,6 +140,17 @@ describe('live: kv restore for Vault', function () {
     }
   });
 
+  it('does not call an undo refused that has changed a secret, and continues it', async () => {
+    const words = ['--prefix', 'secret/narrow', '--before', point, '--overwrite', '--execute', ...confirm];
+    const { journal } = vault.restore(words).data;
+    await createToken('writer', { 'secret/data/narrow/*': ['read', 'update'] });
+    const stopped = vault.undo(journal, ['--execute'], 8, 'writer');
+    assert.deepEqual([await get('narrow/deleted'), await get('narrow/overwritten')], [OLD, NEW]);
+    await createToken('writer', { 'secret/data/narrow/*': ['read', 'update', 'delete'] });
+    vault.type(stopped.next[0]);
+    assert.deepEqual([await get('narrow/deleted'), await get('narrow/overwritten')], [null, NEW]);
+  });
+
   it('yields to a write that comes after the preview', async () => {
     const writes = {
       'secret/raced': (n) => put('raced', { n }),

@@ -1,6 +1,8 @@
 // Takes back the writes that a journal of `kv restore` records.
 import { type Key, keyToBytes } from '../../disk/keys.ts';
+import { InspectorError, PartialError } from '../../errors.ts';
 import type { StampedValue } from '../../live/objects.ts';
+import type { Command } from '../../model/command.ts';
 import type { Finding } from '../../model/finding.ts';
 import { inParallel } from '../../system/parallel.ts';
 import type { PutBackJournal, RecordedWrite } from './journal.ts';
@@ -10,8 +12,12 @@ import { digestValue } from './values.ts';
 /** Only `delete` and `revert` change the cluster. docs/guide/5-get-data-back.md explains the others. */
 export type UndoAction = 'delete' | 'revert' | 'undone' | 'changed' | 'unverified' | 'version-gone';
 
-/** Takes back the last write first. Without `act`, it only reports what it would do. */
-export async function undoPutBack(journal: PutBackJournal, target: Target, act: boolean) {
+/**
+ * Takes back the last write first. Without `act`, it only reports what it would do.
+ * @throws {PartialError} With `resume`, if it fails after it has changed a key.
+ */
+export async function undoPutBack(journal: PutBackJournal, target: Target, act: boolean, resume: Command) {
+  let hasChanged = false;
   const keys: { key: Key; action: UndoAction }[] = [];
   const findings: Finding[] = [];
   async function undo(write: RecordedWrite): Promise<{ key: Key; action: UndoAction }> {
@@ -25,12 +31,21 @@ export async function undoPutBack(journal: PutBackJournal, target: Target, act: 
     const flags = replaced !== null && 'value' in replaced ? replaced.flags : undefined;
     const change = { key: keyToBytes(key), revision: found.revision, expected: found.value, value, flags };
     const [revision] = await target.kv.changeIf([change], { timeoutMs: CALL_MS });
+    hasChanged ||= revision !== null;
     return { key, action: revision === null ? 'changed' : action };
   }
   const writes = (await journal.writes()).toReversed();
-  // Among plain keys, the dependants of a Kubernetes object have to go before it.
-  for await (const result of inParallel(writes, target.objects === null ? 1 : READS_AT_ONCE, undo))
-    target.progress?.(0, 0, `${keys.push(result)} of ${writes.length} keys`);
+  try {
+    // Among plain keys, the dependants of a Kubernetes object have to go before it.
+    for await (const result of inParallel(writes, target.objects === null ? 1 : READS_AT_ONCE, undo))
+      target.progress?.(0, 0, `${keys.push(result)} of ${writes.length} keys`);
+  } catch (error) {
+    if (!hasChanged || !(error instanceof InspectorError)) throw error;
+    throw new PartialError(`only some keys were undone: ${error.message}`, error.hint, {
+      cause: error,
+      next: [resume],
+    });
+  }
   return { keys, findings };
 }
 
