@@ -167,6 +167,17 @@ describe('live: kv restore for Nomad', function () {
     const { journal } = nomad.restore(['--job', ID, '--job', 'cron', '--before', time, '--execute']).data;
     const undone = nomad.undo(journal, ['--execute']);
     assert.deepEqual([Object.values(undone.actions), await getJob(ID)], [['delete', 'delete'], null]);
+    assert.ok(undone.findings.some(({ message }) => /shop\/cron will be purged, but the jobs that it/.test(message)));
+  });
+
+  it('does not register a dispatched job as a parameterized one', async () => {
+    const parameterized = 'type = "batch"\nparameterized {}';
+    client(['job', 'run', '-detach', '-'], jobFile('task', 'shop', 1).replace(/update .*/, parameterized));
+    const { DispatchedJobID } = await nomad.call('POST', 'job/task/dispatch?namespace=shop', {});
+    const time = await nomad.moment();
+    await nomad.call('DELETE', `job/${DispatchedJobID}?namespace=shop&purge=true`);
+    await nomad.shipped();
+    assert.match(nomad.restore(['--job', DispatchedJobID, '--before', time], 4).error.hint, /nomad job dispatch/);
   });
 
   it('says in the preview that a job would be rejected', async () => {
@@ -217,6 +228,11 @@ describe('live: kv restore for Nomad', function () {
     assert.match(nomad.restore(words, 2).error.hint, /--namespace/);
     nomad.restore([...words, '--namespace', 'shop']);
     assert.deepEqual([(await getJob('twin')).ID, await getJob('twin', 'default')], ['twin', null]);
+    // The namesake that has been deployed since must not go back with the lost one.
+    submit('twin', 'shop', 3);
+    const overwriting = [...words, '--overwrite', '--recipient', nomad.recipient, '--confirm', 'global'];
+    assert.match(nomad.restore(overwriting, 2).error.hint, /--namespace/);
+    assert.equal((await getJob('twin')).TaskGroups[0].Count, 3);
   });
 
   it('needs rights on just the variable, and can continue once a missing one is given', async () => {

@@ -36,6 +36,12 @@ export function describeEffect(job: ExactJsonObject, isNew: boolean): string {
   return `will be scheduled, and its tasks will ${isBatch ? 'run again, even if they had finished' : 'start'}`;
 }
 
+/** What the purge of a job sets off. It completes "the job web ". */
+export function describePurge(job: ExactJsonObject | null): string {
+  const launches = isJsonObject(job?.['Periodic']) || isJsonObject(job?.['ParameterizedJob']);
+  return `will be purged, ${launches ? 'but the jobs that it has launched go on' : 'which stops its tasks'}`;
+}
+
 function mapObjects(list: ExactJson | undefined, change: (each: ExactJsonObject) => ExactJsonObject): ExactJson {
   return Array.isArray(list) ? list.map((each) => (isJsonObject(each) ? change(each) : each)) : null;
 }

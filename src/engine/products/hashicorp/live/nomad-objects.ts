@@ -21,7 +21,7 @@ import { retry } from '../../../system/wait.ts';
 import { APIS, CONFIGURATION, parseAnswer, parseAs } from './api.ts';
 import type { Ask } from './consul-kv.ts';
 import { errorText, toForeignAnswer, toHttpFailure } from './failures.ts';
-import { describeEffect, toSpecification } from './nomad-jobs.ts';
+import { describeEffect, describePurge, toSpecification } from './nomad-jobs.ts';
 import {
   type Answer,
   callFor,
@@ -143,16 +143,24 @@ export class NomadObjects implements ObjectAccess {
       .filter(({ key }) => parseName(key).kind === 'job')
       .map((job) => ({ ...job, ...parseName(job.key) }));
     for (const { path } of jobs) {
-      const namespaces = jobs.flatMap((job) => (job.path === path && job.isNew ? [job.namespace] : []));
+      const namespaces = jobs.flatMap((job) => (job.path === path ? [job.namespace] : []));
       if (namespaces.length > 1)
         throw new UsageError(
-          `the job ${path} is missing from the namespaces ${showList(namespaces)}`,
+          `the job ${path} would be written in the namespaces ${showList(namespaces)}`,
           'Say which one you mean with --namespace',
         );
     }
     return callForEach(jobs, async (job) => {
       const { key, value, isNew } = job;
-      if (value === null) return finding('job-stopped', 'warn', `the ${key} will be purged, which stops its tasks`);
+      if (value === null) return finding('job-stopped', 'warn', `the ${key} ${describePurge(await this.read(job))}`);
+      const specification = parseExactJson(toText(value)) as ExactJsonObject;
+      // Nomad would take it for a new parameterized job, which never runs.
+      if (specification['Dispatched'] === true)
+        throw new RefusedError(
+          'job-rejected',
+          `the ${key} was dispatched, and such a job cannot be registered`,
+          'Read its payload and metadata with snapshot rehearse --shell, and use nomad job dispatch',
+        );
       const body = `{"Job":${toText(value)}}`;
       // A plan checks the rights and the job as a registration does, and stores nothing.
       const plan = await this.call('write', job, { method: 'POST', body, isQuestion: true, also: REJECTED }, '/plan');
@@ -162,7 +170,7 @@ export class NomadObjects implements ObjectAccess {
           `the cluster would reject the ${key}: ${errorText(plan.body)}`,
           'Create what it lacks, or read the job with snapshot rehearse --shell and change it',
         );
-      const effect = describeEffect(parseExactJson(toText(value)) as ExactJsonObject, isNew);
+      const effect = describeEffect(specification, isNew);
       return finding('job-scheduled', 'warn', `the ${key} ${effect}`);
     });
   }
