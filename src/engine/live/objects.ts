@@ -69,6 +69,8 @@ export interface PlannedObject {
   /** Null for a removal. */
   readonly value: Uint8Array | null;
   readonly isNew: boolean;
+  /** As in `FoundObject`. */
+  readonly version?: number | null;
 }
 
 /** No error of these calls repeats a value. */

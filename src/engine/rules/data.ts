@@ -31,8 +31,14 @@ export const REPLAYING = {
       remedy:
         'Name an older token with `--copy-token-file`, or let `--unseal-command` log in to the copy and write that file.',
     },
+    'later-version': {
+      cause:
+        'A secret of Vault has a deleted version that the backup lacks, and `max_versions` is 1, so `kv restore` would destroy that version.',
+      remedy: 'Bring it back with `vault kv undelete`, or give it up with `vault kv destroy`.',
+    },
     'job-rejected': {
-      cause: 'Nomad would not register the job from the backup, for example because its node pool is gone.',
+      cause:
+        'Nomad would not register the job from the backup, for example because its node pool is gone, or the job was dispatched.',
       remedy: 'Create what it lacks, or read the job with `snapshot rehearse --shell` and change it.',
     },
     'log-gap': {

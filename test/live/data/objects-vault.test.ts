@@ -36,7 +36,18 @@ describe('live: kv restore for Vault', function () {
     for (const mount of ['secret', 'dropped'])
       await until('a mount', () => vault.call('POST', `${mount}/data/db`, { data: OLD }).catch(() => null), 30_000);
     const odd = `shop/${encodeURIComponent(ODD_NAME).replace('%2F', '/')}`;
-    const deleted = ['shop/deleted', odd, 'shopping', 'narrow/deleted', 'late', 'killed', 'last', 'reborn'];
+    const deleted = [
+      'shop/deleted',
+      odd,
+      'shopping',
+      'narrow/deleted',
+      'late',
+      'killed',
+      'last',
+      'reborn',
+      'rotated',
+      'lone',
+    ];
     const overwritten = ['shop/overwritten', 'narrow/overwritten', 'single'];
     for (const path of [...deleted, ...overwritten, 'shop/destroyed', 'shop/purged', 'shop/kept']) await put(path, OLD);
     await vault.call('POST', 'secret/metadata/shop/purged', { custom_metadata: { owner: 'shop' }, max_versions: 4 });
@@ -182,6 +193,19 @@ describe('live: kv restore for Vault', function () {
       await put('reborn', value);
       assert.deepEqual(vault.undo(journal, ['--execute'], 0, token).actions, { 'secret/reborn': 'changed' });
       assert.deepEqual(await get('reborn'), value);
+    }
+  });
+
+  it('says that the cluster has a later version which is only deleted, and does not destroy that', async () => {
+    const env = { VAULT_ADDR: vault.servers.endpoints[0], VAULT_TOKEN: vault.servers.token };
+    await vault.call('POST', 'secret/metadata/lone', { max_versions: 1 });
+    for (const [name, code] of Object.entries({ rotated: 0, lone: 4 })) {
+      await put(name, NEW);
+      await vault.call('DELETE', `secret/data/${name}`);
+      const { rules, findings, error } = vault.restore(['--prefix', `secret/${name}`, '--before', point], code);
+      assert.deepEqual(rules, ['later-version']);
+      execSync(`${vault.binary} ${(error?.hint ?? findings[0].fix).split(': vault ')[1]}`, { env });
+      assert.deepEqual(await get(name), NEW);
     }
   });
 

@@ -140,6 +140,7 @@ function reviewObjects(keys: readonly PlannedKey[], objects: ObjectAccess, { has
       return (change.content?.value as KeptValue).read();
     },
     isNew: action === 'create',
+    version: change.revision,
   }));
   return objects.review(changes, 'restore');
 }

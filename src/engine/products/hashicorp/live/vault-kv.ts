@@ -13,6 +13,7 @@ const VERSION = z.object({
   version: z.number(),
   created_time: z.string().optional(),
   deletion_time: z.string().default(''),
+  destroyed: z.boolean().default(false),
   custom_metadata: z.record(z.string(), z.string()).nullish(),
 });
 const READ = z.object({ data: z.object({ metadata: VERSION }) });
@@ -37,6 +38,7 @@ export interface Secret {
   readonly createdAt?: string | undefined;
   /** When it was deleted, or is going to be. */
   readonly deletedAt: string | null;
+  readonly isDestroyed?: boolean | undefined;
   readonly customMetadata: Readonly<Record<string, string>> | null;
 }
 
@@ -66,6 +68,7 @@ export class KvMount {
       version: metadata?.version ?? 0,
       createdAt: metadata?.created_time,
       deletedAt: metadata?.deletion_time || null,
+      isDestroyed: metadata?.destroyed,
       customMetadata: metadata?.custom_metadata ?? null,
     };
     if (answer.status === MISSING) return metadata === undefined ? NO_SECRET : facts;

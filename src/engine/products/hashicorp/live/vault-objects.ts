@@ -27,6 +27,7 @@ const MOUNTS = '/v1/sys/internal/ui/mounts';
 const STANDBY = [429, 472, 473];
 const GIVE_TOKEN = 'Log in, or give a valid one with --token-file <file> or VAULT_TOKEN';
 const PATHS_PER_QUESTION = 500;
+const DEFAULT_VERSIONS = 10;
 
 const MOUNT = z.object({
   data: z.object({
@@ -41,6 +42,8 @@ export class VaultObjects implements ObjectAccess {
   private readonly mounts: KvMount[] = [];
   private readonly mountSettings = new Map<KvMount, Promise<KvSettings | null>>();
   private readonly withoutMetadata: string[] = [];
+  /** What `get` has seen of the secrets whose last version is deleted or destroyed. */
+  private readonly marks = new Map<string, Secret>();
   private readonly stamps = new Map<string, string | undefined>();
 
   constructor(
@@ -104,7 +107,9 @@ export class VaultObjects implements ObjectAccess {
 
   async get(bytes: Uint8Array) {
     const key = toText(bytes);
-    const { data, version, createdAt } = await (await this.requireMount(key)).read(key);
+    const secret = await (await this.requireMount(key)).read(key);
+    const { data, version, createdAt } = secret;
+    if (data === null && version > 0) this.marks.set(key, secret);
     return { found: data === null ? null : { value: Buffer.from(data), revision: version, stamp: createdAt } };
   }
 
@@ -123,19 +128,15 @@ export class VaultObjects implements ObjectAccess {
       await this.requireRights(planned.slice(at, at + PATHS_PER_QUESTION));
     const unguarded = planned.filter(({ mount }) => mount.version === 1).length;
     const message = `KV version 1 has no check-and-set, so ${counted(unguarded, 'secret is', 'secrets are')} read just before the write`;
-    return unguarded === 0
-      ? []
-      : [finding('no-check-and-set', 'warn', message, { fix: 'Stop other writers meanwhile' })];
+    const warning = finding('no-check-and-set', 'warn', message, { fix: 'Stop other writers meanwhile' });
+    return [...(await this.findLaterVersions(changes)), ...(unguarded === 0 ? [] : [warning])];
   }
 
-  /** Vault keeps the larger of the two numbers of versions, and 10 if neither is set. */
   async keepsRevision(key: string, revision: number): Promise<boolean> {
     const mount = await this.requireMount(key);
     if (mount.version === 1 || (await mount.read(key, revision)).deletedAt !== null) return false;
-    if (!this.mountSettings.has(mount)) this.mountSettings.set(mount, mount.readSettings());
-    const settings = [await mount.readSettings(key), await this.mountSettings.get(mount)];
-    const most = Math.max(...settings.map((each) => each?.max_versions ?? 0));
-    if (most > 0 || !settings.includes(null)) return most !== 1;
+    const most = await this.countKeptVersions(key);
+    if (most !== null) return most > 1;
     // The last write would have removed the version before it, if only one were kept.
     return revision > 1 && (await mount.read(key, revision - 1)).version > 0;
   }
@@ -170,6 +171,46 @@ export class VaultObjects implements ObjectAccess {
     )
       this.withoutMetadata.push(key);
     return written.version;
+  }
+
+  /** Vault keeps the larger of the two numbers of versions, and 10 if neither is set. Null if the token cannot tell. */
+  private async countKeptVersions(key: string): Promise<number | null> {
+    const mount = await this.requireMount(key);
+    if (!this.mountSettings.has(mount)) this.mountSettings.set(mount, mount.readSettings());
+    const settings = [await mount.readSettings(key), await this.mountSettings.get(mount)];
+    const most = Math.max(...settings.map((each) => each?.max_versions ?? 0));
+    return most > 0 ? most : settings.includes(null) ? null : DEFAULT_VERSIONS;
+  }
+
+  /**
+   * A secret that was changed after the backup and then deleted looks just missing, and would come back outdated.
+   * @throws {RefusedError} `later-version`, if the write would make Vault drop a version that can be undeleted.
+   */
+  private async findLaterVersions(changes: readonly PlannedObject[]): Promise<Finding[]> {
+    const later = changes.flatMap(({ key, version }) => {
+      const mark = this.marks.get(key);
+      return mark === undefined || mark.version === version ? [] : [{ ...mark, key }];
+    });
+    const vault = (verb: string, { key, version }: (typeof later)[number]): string =>
+      formatCommand(shellCommand('vault', 'kv', verb, `-versions=${version}`, key));
+    const intact = later.filter(({ isDestroyed }) => isDestroyed !== true);
+    await callForEach(intact, async (secret) => {
+      if ((await this.countKeptVersions(secret.key)) === 1)
+        throw new RefusedError(
+          'later-version',
+          `${secret.key} has a deleted version that the backup lacks, and keeps only one, so the write would destroy it`,
+          `Give it up with ${vault('destroy', secret)} and run this again, or bring it back: ${vault('undelete', secret)}`,
+        );
+    });
+    const first = intact[0] ?? later[0];
+    if (first === undefined) return [];
+    const names = later.length === 1 ? `${first.key} was` : `${first.key} and ${later.length - 1} more were`;
+    const message = `${names} written after this state and then deleted, so the value of the backup may be outdated`;
+    const fix =
+      intact.length === 0
+        ? 'Use a later state of the backup if there is one'
+        : `Vault still has the last value, which needs no restore: ${vault('undelete', first)}`;
+    return [finding('later-version', 'warn', message, { fix })];
   }
 
   /** A token without the default policy may not ask. The write then shows its rights. */
