@@ -2,7 +2,7 @@
 import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
 import type { ConditionalChange, KvAttributes, KvFound } from '../model/kv.ts';
-import type { LogIndex } from '../model/raft.ts';
+import type { StateAsOf } from '../model/state-as-of.ts';
 
 export interface ObjectSelection {
   readonly prefix?: string | undefined;
@@ -79,8 +79,8 @@ export interface ObjectAccess extends KeyWriter {
   identify(): Promise<ClusterIdentity>;
   /** Finds the obstacles that need no copy. @throws {UsageError} @throws {RefusedError} `not-authorized`. */
   checkSelection(selection: ObjectSelection): Promise<void>;
-  /** Is called on a copy. What that has written after entry `upTo` is its own work, and is left out. */
-  search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void): Promise<SearchNotes>;
+  /** Is called only on a copy, which it may change. What that has done after `asOf` is its own work, and is left out. */
+  search(selection: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void): Promise<SearchNotes>;
   /** Returns an error if this cluster lacks the place. */
   checkPlace(place: ObjectPlace): Promise<Finding | null>;
   /** Says what the changes will set off, and changes nothing. @throws {RefusedError} `not-authorized`. */

@@ -196,7 +196,7 @@ describe('live: kv restore for Nomad', function () {
   it('takes no version of a job that is newer than the backup, and every page of variables', async () => {
     const search = async (selection, upTo) => {
       const found = [];
-      await (await nomad.open()).search(selection, upTo, (object) => found.push(object));
+      await (await nomad.open()).search(selection, { index: upTo }, (object) => found.push(object));
       return found;
     };
     submit('reverted', 'shop', 1);

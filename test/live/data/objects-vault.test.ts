@@ -209,6 +209,22 @@ describe('live: kv restore for Vault', function () {
     }
   });
 
+  it('reads a secret that has expired since the backup, and none that was deleted in it', async () => {
+    for (const name of ['expired', 'deleted']) {
+      await vault.call('POST', `secret/metadata/narrow/timed/${name}`, { delete_version_after: '4s' });
+      await put(`narrow/timed/${name}`, OLD);
+    }
+    await vault.call('DELETE', 'secret/data/narrow/timed/deleted');
+    const time = await vault.moment();
+    await until('the expiry', async () => (await get('narrow/timed/expired')) === null, 10_000);
+    await vault.call('DELETE', 'secret/metadata/narrow/timed/expired');
+    await vault.shipped();
+    const denied = vault.restore(['--prefix', 'secret/narrow/timed/expired', '--before', time], 3, 'narrow');
+    assert.ok(denied.rules.includes('expired-in-copy'));
+    const { actions } = vault.restore(['--prefix', 'secret/narrow/timed', '--before', time, '--execute']);
+    assert.deepEqual([actions, await get('narrow/timed/expired')], [{ 'secret/narrow/timed/expired': 'create' }, OLD]);
+  });
+
   it('does not count on a version that Vault would drop', async () => {
     const words = ['--prefix', 'secret/single', '--before', point, '--overwrite', '--execute', ...confirm];
     assert.deepEqual(vault.restore(words, 4).rules, ['no-recipient']);

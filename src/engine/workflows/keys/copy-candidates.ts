@@ -42,32 +42,28 @@ async function searchCopy(copy: ContainedCopy, request: CopyRequest, target: Tar
     if (objects == null) throw new RangeError(`${product.title} has no objects`);
     const values = new ValueStore();
     const candidates: Candidate[] = [];
-    const notes = await objects.search(
-      selection,
-      asOf.index,
-      ({ key, value, version, attachment, isLeased, isLast }) => {
-        candidates.push({
-          change: {
-            key: toKey(key),
-            content: { value: values.keep(value), lease: isLeased === true ? 'lock' : null },
-            source: version === null ? 'the backup' : `version ${version} in the backup`,
-            revision: version,
-            index: null,
-            position: asOf.index ?? 0,
-            user: null,
-            outcome: 'stored',
-          },
-          ...(attachment && { attachment: values.keep(attachment) }),
-          isLast,
-          object: null,
-          createdAt: 0,
-          isRecreated: false,
-          doomedAt: null,
-          deletedAt: null,
-        });
-        progress?.(0, 0, `${candidates.length} keys read from the copy`);
-      },
-    );
+    const notes = await objects.search(selection, asOf, ({ key, value, version, attachment, isLeased, isLast }) => {
+      candidates.push({
+        change: {
+          key: toKey(key),
+          content: { value: values.keep(value), lease: isLeased === true ? 'lock' : null },
+          source: version === null ? 'the backup' : `version ${version} in the backup`,
+          revision: version,
+          index: null,
+          position: asOf.index ?? 0,
+          user: null,
+          outcome: 'stored',
+        },
+        ...(attachment && { attachment: values.keep(attachment) }),
+        isLast,
+        object: null,
+        createdAt: 0,
+        isRecreated: false,
+        doomedAt: null,
+        deletedAt: null,
+      });
+      progress?.(0, 0, `${candidates.length} keys read from the copy`);
+    });
     // A name from the settings is that of the copy, and not of its original.
     const clusterId = product.data?.clusterIdFrom === 'data' ? (await objects.identify()).clusterId : null;
     const voters = (snapshot.confState?.voters ?? []).flatMap((id) => [id, ...(snapshot.peerAddresses?.[id] ?? [])]);

@@ -17,6 +17,7 @@ import { type Finding, finding } from '../../../model/finding.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { LogIndex } from '../../../model/raft.ts';
+import type { StateAsOf } from '../../../model/state-as-of.ts';
 import { retry } from '../../../system/wait.ts';
 import { APIS, CONFIGURATION, parseAnswer, parseAs } from './api.ts';
 import type { Ask } from './consul-kv.ts';
@@ -81,7 +82,7 @@ export class NomadObjects implements ObjectAccess {
       throw new UsageError(`--${namespace === '' ? 'namespace' : 'job'} is empty`, 'Give a name');
   }
 
-  async search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void) {
+  async search(selection: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void) {
     const { prefix, namespace = '*', jobs = [] } = selection;
     const variables =
       prefix === undefined && jobs.length > 0 ? [] : await this.list('vars', VARIABLE_NAMES, namespace, prefix ?? '');
@@ -98,7 +99,7 @@ export class NomadObjects implements ObjectAccess {
     }
     const places = new Map<string, string[]>();
     await callForEach(names, async (name) => {
-      const object = await (name.kind === 'job' ? this.findJob(name, upTo ?? Infinity) : this.findVariable(name));
+      const object = await (name.kind === 'job' ? this.findJob(name, asOf.index ?? Infinity) : this.findVariable(name));
       if (object === null) return;
       if (places.get(name.namespace)?.push(object.key) === undefined) places.set(name.namespace, [object.key]);
       visit(object);

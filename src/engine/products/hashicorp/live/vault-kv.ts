@@ -54,7 +54,7 @@ export class KvMount {
   ) {}
 
   /** The path that policies and the API use. */
-  route(part: 'data' | 'metadata' | 'delete', key: string): string {
+  route(part: 'data' | 'metadata' | 'delete' | 'undelete', key: string): string {
     return this.version === 1 ? key : `${this.path}${part}/${key.slice(this.path.length)}`;
   }
 
@@ -130,6 +130,12 @@ export class KvMount {
       if ((await this.call(what, this.route('delete', key), 'update', call)).status !== DENIED) return;
     }
     await this.call(what, this.route('data', key), 'delete', { method: 'DELETE', isUnguarded: true });
+  }
+
+  /** Does nothing if the token may not. */
+  async undelete(key: string, version: number): Promise<void> {
+    const call: ObjectCall = { method: 'POST', body: JSON.stringify({ versions: [version] }), also: [DENIED] };
+    await this.call(`undelete ${key}`, this.route('undelete', key), 'update', call);
   }
 
   private call(what: string, route: string, needs: string, call: ObjectCall, query = ''): Promise<Answer> {

@@ -16,6 +16,7 @@ import { formatCommand, shellCommand } from '../../../model/command.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
+import type { StateAsOf } from '../../../model/state-as-of.ts';
 import { APIS, parseAnswer } from './api.ts';
 import type { Ask } from './consul-kv.ts';
 import { toForeignAnswer } from './failures.ts';
@@ -76,20 +77,31 @@ export class VaultObjects implements ObjectAccess {
       throw new RefusedError('not-authorized', 'the cluster does not accept the token', GIVE_TOKEN);
   }
 
-  async search({ prefix }: ObjectSelection, _upTo: unknown, visit: (object: FoundObject) => void) {
+  async search({ prefix }: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void) {
     const path = toPath(prefix);
     const mount = await this.findMount(path);
     if (mount === null) return this.explainNoMount(path);
     const { keys, findings } = await listSecrets(mount, path);
     const found: string[] = [];
     const deleted: SearchNotes['deleted'][number][] = [];
+    const expired: string[] = [];
     await callForEach(keys, async (key) => {
-      const secret = await mount.read(key);
+      let secret = await mount.read(key);
+      if (hasExpiredSince(secret, asOf)) {
+        await mount.undelete(key, secret.version);
+        secret = await mount.read(key);
+        if (secret.data === null) return void expired.push(key);
+      }
       if (secret.data === null) return void (secret.version > 0 && deleted.push({ key, at: secret.deletedAt }));
       const attachment = mount.version === 1 ? undefined : describeMetadata(secret, await mount.readSettings(key));
       found.push(key);
       visit({ key, value: Buffer.from(secret.data), version: secret.version || null, attachment });
     });
+    if (expired.length > 0) {
+      const message = `this state holds ${counted(expired.length, 'secret')} that delete_version_after has deleted since, such as ${expired[0]}`;
+      const fix = `To read that, the token needs update on ${mount.route('undelete', expired[0] ?? '')} in the backup`;
+      findings.push(finding('expired-in-copy', 'error', message, { fix }));
+    }
     const places = found.length === 0 ? [] : [{ name: mount.path, version: mount.version, keys: found }];
     return { deleted, places, findings };
   }
@@ -276,6 +288,16 @@ export class VaultObjects implements ObjectAccess {
 
 function toPath(prefix = ''): string {
   return prefix.replace(/^\/+/, '');
+}
+
+/**
+ * `delete_version_after` goes by the clock, so a copy hides what was still there at the time of its backup. Such a mark lies
+ * whole seconds after the write, to the nanosecond, which tells it from a delete even if the clocks differ.
+ */
+function hasExpiredSince({ data, isDestroyed, createdAt = '', deletedAt }: Secret, { time }: StateAsOf): boolean {
+  if (data !== null || isDestroyed === true || deletedAt === null || time === null) return false;
+  const [written, deleted] = [createdAt, deletedAt].map((each) => /\.\d+/.exec(each)?.[0]);
+  return written === deleted && Date.parse(deletedAt) >= Date.parse(time);
 }
 
 function unknownMount(key: string): RefusedError {
