@@ -63,7 +63,7 @@ export async function findFromCopy(flags: Values<typeof restoreKeyFlags>, run: C
     },
     target,
   );
-  const { candidates, places, asOf, origin } = found;
+  const { candidates, places, asOf, origin, meant } = found;
   const fetched = replay?.fetched;
   const isNewest = fetched !== undefined && (flags.until ?? flags.before) === undefined;
   const timeline = fetched && nameTimeline(fetched.origin.catalog, fetched.origin.backup);
@@ -76,7 +76,12 @@ export async function findFromCopy(flags: Values<typeof restoreKeyFlags>, run: C
     findings: [...(replay?.findings ?? []), ...checkOrigins([origin], target), ...found.findings, ...lacks],
     // The newest state moves on, and may hold the delete by the time of `--execute`.
     preview: isNewest ? withFlags(preview, { until: asOf.index, timeline }) : preview,
-    earlier: fetched === undefined || lacks.length === 0 ? [] : suggestEarlier(found, fetched, preview),
+    earlier:
+      meant !== null
+        ? [withFlags(preview, { prefix: meant.prefix, namespace: meant.namespace, job: meant.jobs && [...meant.jobs] })]
+        : fetched === undefined || lacks.length === 0
+          ? []
+          : suggestEarlier(found, fetched, preview),
   };
 }
 
@@ -93,7 +98,13 @@ function refuseOtherPart(product: string): void {
 }
 
 function explainLacks(found: CopyCandidates, fetched: FetchedBackup | undefined, isNewest: boolean): Finding[] {
-  const { candidates, deleted } = found;
+  const { candidates, deleted, meant } = found;
+  if (meant !== null)
+    return [
+      finding('no-keys', 'error', 'nothing has that name in this state', {
+        fix: 'The next command has a spelling that matches',
+      }),
+    ];
   const since = fetched?.origin.catalog.timelines.flatMap(({ ranges }) => ranges.map(({ from }) => from.atMs)) ?? [];
   const fix =
     fetched === undefined

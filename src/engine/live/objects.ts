@@ -81,6 +81,8 @@ export interface ObjectAccess extends KeyWriter {
   checkSelection(selection: ObjectSelection): Promise<void>;
   /** Is called only on a copy, which it may change. What that has done after `asOf` is its own work, and is left out. */
   search(selection: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void): Promise<SearchNotes>;
+  /** What else the operator may have meant by a selection that matches nothing, the most likely first. */
+  respell(selection: ObjectSelection): ObjectSelection[];
   /** Returns an error if this cluster lacks the place. */
   checkPlace(place: ObjectPlace): Promise<Finding | null>;
   /** Says what the changes will set off, and changes nothing. @throws {RefusedError} `not-authorized`. */

@@ -256,6 +256,17 @@ describe('live: kv restore for Nomad', function () {
     assert.deepEqual(await get('lost', 'dropped'), OLD);
   });
 
+  it('leads from a name as the screens or a policy have it to the flags that select it', () => {
+    for (const [flag, typed, key] of [
+      ['--prefix', '/app/kept*', 'variable shop/app/kept'],
+      ['--prefix', 'shop/app/kept', 'variable shop/app/kept'],
+      ['--job', 'shop/web', 'job shop/web'],
+    ]) {
+      const { next } = nomad.restore([flag, typed, '--before', point], 3);
+      assert.deepEqual(Object.keys(nomad.type(next[0]).actions), [key]);
+    }
+  });
+
   it('leads from the newest state to --before', () => {
     const { rules, next } = nomad.restore(['--job', 'web'], 3);
     assert.ok(rules.includes('no-keys'));

@@ -139,6 +139,13 @@ describe('live: kv restore for Vault', function () {
     assert.deepEqual(vault.type(newest.next[0]).actions, { 'secret/last': 'create' });
   });
 
+  it('leads from the path of a policy or of the API to that of the secret', () => {
+    for (const typed of ['secret/data/shop/kept', '/v1/secret/metadata/shop/kept', 'secret/data/shop/kept*']) {
+      const { next } = vault.restore(['--prefix', typed, '--before', point], 3);
+      assert.deepEqual(vault.type(next[0]).actions, { 'secret/shop/kept': 'present' });
+    }
+  });
+
   it('needs rights on just the path, and says in the preview which one is missing', async () => {
     const select = (name) => ['--prefix', `secret/narrow/${name}`, '--before', point];
     const denied = vault.restore(select('deleted'), 4, 'reader');

@@ -1,7 +1,9 @@
 // Finds what is to be put back by asking a contained copy, for the products whose data only their server can read.
 import { toKey } from '../../disk/keys.ts';
 import { InspectorError } from '../../errors.ts';
-import type { ObjectSelection, SearchNotes } from '../../live/objects.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import type { ObjectAccess, ObjectSelection, SearchNotes } from '../../live/objects.ts';
+import type { StateAsOf } from '../../model/state-as-of.ts';
 import {
   type ContainedCopy,
   type ContainedCopyOptions,
@@ -20,6 +22,8 @@ export interface CopyRequest extends ContainedCopyOptions {
 export interface CopyCandidates extends SearchNotes, Pick<ContainedCopy, 'asOf'> {
   readonly candidates: readonly Candidate[];
   readonly origin: Origin;
+  /** Another spelling of a selection that matches nothing, under which the backup holds something. */
+  readonly meant: ObjectSelection | null;
 }
 
 /** The copy has ended when this returns, so it never runs while the cluster is changed. */
@@ -30,6 +34,14 @@ export function findInCopy(request: CopyRequest, target: Target): Promise<CopyCa
       throw error;
     }),
   );
+}
+
+async function findMeant(objects: ObjectAccess, selection: ObjectSelection, asOf: StateAsOf) {
+  for (const other of objects.respell(selection)) {
+    const notes = await unlessFailed(objects.search(other, asOf, () => undefined));
+    if (notes && notes.places.length + notes.deleted.length > 0) return other;
+  }
+  return null;
 }
 
 async function searchCopy(copy: ContainedCopy, request: CopyRequest, target: Target): Promise<CopyCandidates> {
@@ -64,10 +76,11 @@ async function searchCopy(copy: ContainedCopy, request: CopyRequest, target: Tar
       });
       progress?.(0, 0, `${candidates.length} keys read from the copy`);
     });
+    const meant = candidates.length + notes.deleted.length === 0 ? await findMeant(objects, selection, asOf) : null;
     // A name from the settings is that of the copy, and not of its original.
     const clusterId = product.data?.clusterIdFrom === 'data' ? (await objects.identify()).clusterId : null;
     const voters = (snapshot.confState?.voters ?? []).flatMap((id) => [id, ...(snapshot.peerAddresses?.[id] ?? [])]);
-    return { ...notes, candidates, asOf, origin: { path: request.file, clusterId, voters } };
+    return { ...notes, candidates, meant, asOf, origin: { path: request.file, clusterId, voters } };
   } finally {
     await cluster.close();
   }

@@ -107,6 +107,18 @@ export class NomadObjects implements ObjectAccess {
     return { deleted: [], places: Array.from(places, ([name, keys]) => ({ name, keys })), findings };
   }
 
+  /** Policies end a path with a star, and the screens of this tool begin one with its namespace. */
+  respell(selection: ObjectSelection): ObjectSelection[] {
+    const { namespace, jobs } = selection;
+    const prefix = selection.prefix?.trim().replaceAll(/^\/+|\*$/g, '');
+    const plain = prefix === selection.prefix ? [] : [{ ...selection, prefix }];
+    const names = [...(prefix === undefined ? [] : [prefix]), ...(jobs ?? [])];
+    const first = namespace ?? names[0]?.split('/')[0];
+    if (names.length === 0 || !names.every((name) => name.startsWith(`${first}/`))) return plain;
+    const rest = (name: string): string => name.slice(name.indexOf('/') + 1);
+    return [...plain, { namespace: first, prefix: prefix && rest(prefix), jobs: jobs?.map(rest) }];
+  }
+
   /** A token that may not see the namespace finds out with its write. */
   async checkPlace({ name }: ObjectPlace): Promise<Finding | null> {
     const path = `/v1/namespace/${encodeURIComponent(name)}`;

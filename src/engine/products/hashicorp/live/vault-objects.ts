@@ -106,6 +106,17 @@ export class VaultObjects implements ObjectAccess {
     return { deleted, places, findings };
   }
 
+  /** Policies, logs and the API write a path otherwise than `vault kv get` does. */
+  respell({ prefix }: ObjectSelection): ObjectSelection[] {
+    const typed = toPath(prefix);
+    const plain = typed.trim().replace(/\*$/, '');
+    const paths = [plain, plain.replace(/^v1\//, '')].flatMap((path) => [
+      path,
+      path.replace(/\/(?:data|metadata)(?:\/|$)/, '/'),
+    ]);
+    return [...new Set(paths)].filter((path) => path !== typed && path !== '').map((path) => ({ prefix: path }));
+  }
+
   async checkPlace({ name, version = 1, keys: [key = name] }: ObjectPlace): Promise<Finding | null> {
     if ((await this.findMount(key)) !== null) return null;
     if (!(await new KvMount(this.ask, name, version).isUnmounted(key))) throw unknownMount(key);
