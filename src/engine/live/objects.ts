@@ -2,7 +2,7 @@
 import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
 import type { ConditionalChange, KvAttributes, KvFound } from '../model/kv.ts';
-import type { LogIndex } from '../model/raft.ts';
+import type { StateAsOf } from '../model/state-as-of.ts';
 
 export interface ObjectSelection {
   readonly prefix?: string | undefined;
@@ -46,9 +46,14 @@ export interface ObjectChange extends ConditionalChange {
   readonly attachment?: Uint8Array | undefined;
 }
 
+export interface StampedValue extends KvFound {
+  /** Tells this write from any other that has had the same revision. Only some objects have one. */
+  readonly stamp?: string | undefined;
+}
+
 /** The calls with which keys are put back. */
 export interface KeyWriter {
-  get(key: Uint8Array, options: ReadOptions): Promise<{ readonly found: KvFound | null } & KvAttributes>;
+  get(key: Uint8Array, options: ReadOptions): Promise<{ readonly found: StampedValue | null } & KvAttributes>;
   /** Returns the revision of each change, or null if its key has changed meanwhile. */
   changeIf(changes: readonly ObjectChange[], options: CallTime): Promise<(number | null)[]>;
 }
@@ -64,6 +69,8 @@ export interface PlannedObject {
   /** Null for a removal. */
   readonly value: Uint8Array | null;
   readonly isNew: boolean;
+  /** As in `FoundObject`. */
+  readonly version?: number | null;
 }
 
 /** No error of these calls repeats a value. */
@@ -72,8 +79,10 @@ export interface ObjectAccess extends KeyWriter {
   identify(): Promise<ClusterIdentity>;
   /** Finds the obstacles that need no copy. @throws {UsageError} @throws {RefusedError} `not-authorized`. */
   checkSelection(selection: ObjectSelection): Promise<void>;
-  /** Is called on a copy. What that has written after entry `upTo` is its own work, and is left out. */
-  search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void): Promise<SearchNotes>;
+  /** Is called only on a copy, which it may change. What that has done after `asOf` is its own work, and is left out. */
+  search(selection: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void): Promise<SearchNotes>;
+  /** What else the operator may have meant by a selection that matches nothing, the most likely first. */
+  respell(selection: ObjectSelection): ObjectSelection[];
   /** Returns an error if this cluster lacks the place. */
   checkPlace(place: ObjectPlace): Promise<Finding | null>;
   /** Says what the changes will set off, and changes nothing. @throws {RefusedError} `not-authorized`. */
@@ -82,6 +91,8 @@ export interface ObjectAccess extends KeyWriter {
   keepsRevision(key: string, revision: number): Promise<boolean>;
   /** Null if that revision is gone. */
   readRevision(key: string, revision: number): Promise<Uint8Array | null>;
+  /** That of the last write of `changeIf` to this key. */
+  stampOf(key: string): string | undefined;
   /** What the changes so far could not do, although their values were written. */
   readonly shortfalls: readonly Finding[];
 }

@@ -155,6 +155,31 @@ describe('live: kv restore for Nomad', function () {
     assert.deepEqual([await get('raced', 'shop'), (await getJob('raced')).TaskGroups[0].Count], [{ n: '2' }, 3]);
   });
 
+  it('undoes a job that Nomad stores otherwise than the backup has it', async () => {
+    const periodic = 'type = "batch"\nperiodic { crons = ["0 0 29 2 *"] }';
+    client(['job', 'run', '-detach', '-'], jobFile('cron', 'shop', 1).replace(/update .*/, periodic));
+    await nomad.call('POST', 'job/cron/periodic/force?namespace=shop');
+    // A launched job loses its parent when it is registered.
+    const [{ ID }] = await nomad.call('GET', 'jobs?namespace=shop&prefix=cron/');
+    const time = await nomad.moment();
+    for (const id of [ID, 'cron']) await nomad.call('DELETE', `job/${id}?namespace=shop&purge=true`);
+    await nomad.shipped();
+    const { journal } = nomad.restore(['--job', ID, '--job', 'cron', '--before', time, '--execute']).data;
+    const undone = nomad.undo(journal, ['--execute']);
+    assert.deepEqual([Object.values(undone.actions), await getJob(ID)], [['delete', 'delete'], null]);
+    assert.ok(undone.findings.some(({ message }) => /shop\/cron will be purged, but the jobs that it/.test(message)));
+  });
+
+  it('does not register a dispatched job as a parameterized one', async () => {
+    const parameterized = 'type = "batch"\nparameterized {}';
+    client(['job', 'run', '-detach', '-'], jobFile('task', 'shop', 1).replace(/update .*/, parameterized));
+    const { DispatchedJobID } = await nomad.call('POST', 'job/task/dispatch?namespace=shop', {});
+    const time = await nomad.moment();
+    await nomad.call('DELETE', `job/${DispatchedJobID}?namespace=shop&purge=true`);
+    await nomad.shipped();
+    assert.match(nomad.restore(['--job', DispatchedJobID, '--before', time], 4).error.hint, /nomad job dispatch/);
+  });
+
   it('says in the preview that a job would be rejected', async () => {
     await nomad.call('PUT', 'node/pool/gpu', { Name: 'gpu' });
     client(
@@ -171,7 +196,7 @@ describe('live: kv restore for Nomad', function () {
   it('takes no version of a job that is newer than the backup, and every page of variables', async () => {
     const search = async (selection, upTo) => {
       const found = [];
-      await (await nomad.open()).search(selection, upTo, (object) => found.push(object));
+      await (await nomad.open()).search(selection, { index: upTo }, (object) => found.push(object));
       return found;
     };
     submit('reverted', 'shop', 1);
@@ -203,6 +228,11 @@ describe('live: kv restore for Nomad', function () {
     assert.match(nomad.restore(words, 2).error.hint, /--namespace/);
     nomad.restore([...words, '--namespace', 'shop']);
     assert.deepEqual([(await getJob('twin')).ID, await getJob('twin', 'default')], ['twin', null]);
+    // The namesake that has been deployed since must not go back with the lost one.
+    submit('twin', 'shop', 3);
+    const overwriting = [...words, '--overwrite', '--recipient', nomad.recipient, '--confirm', 'global'];
+    assert.match(nomad.restore(overwriting, 2).error.hint, /--namespace/);
+    assert.equal((await getJob('twin')).TaskGroups[0].Count, 3);
   });
 
   it('needs rights on just the variable, and can continue once a missing one is given', async () => {
@@ -224,6 +254,17 @@ describe('live: kv restore for Nomad', function () {
     client(findings[0].fix.split(': nomad ')[1].split(' '));
     nomad.restore(words);
     assert.deepEqual(await get('lost', 'dropped'), OLD);
+  });
+
+  it('leads from a name as the screens or a policy have it to the flags that select it', () => {
+    for (const [flag, typed, key] of [
+      ['--prefix', '/app/kept*', 'variable shop/app/kept'],
+      ['--prefix', 'shop/app/kept', 'variable shop/app/kept'],
+      ['--job', 'shop/web', 'job shop/web'],
+    ]) {
+      const { next } = nomad.restore([flag, typed, '--before', point], 3);
+      assert.deepEqual(Object.keys(nomad.type(next[0]).actions), [key]);
+    }
   });
 
   it('leads from the newest state to --before', () => {

@@ -36,7 +36,18 @@ describe('live: kv restore for Vault', function () {
     for (const mount of ['secret', 'dropped'])
       await until('a mount', () => vault.call('POST', `${mount}/data/db`, { data: OLD }).catch(() => null), 30_000);
     const odd = `shop/${encodeURIComponent(ODD_NAME).replace('%2F', '/')}`;
-    const deleted = ['shop/deleted', odd, 'shopping', 'narrow/deleted', 'late', 'killed', 'last'];
+    const deleted = [
+      'shop/deleted',
+      odd,
+      'shopping',
+      'narrow/deleted',
+      'late',
+      'killed',
+      'last',
+      'reborn',
+      'rotated',
+      'lone',
+    ];
     const overwritten = ['shop/overwritten', 'narrow/overwritten', 'single'];
     for (const path of [...deleted, ...overwritten, 'shop/destroyed', 'shop/purged', 'shop/kept']) await put(path, OLD);
     await vault.call('POST', 'secret/metadata/shop/purged', { custom_metadata: { owner: 'shop' }, max_versions: 4 });
@@ -128,6 +139,13 @@ describe('live: kv restore for Vault', function () {
     assert.deepEqual(vault.type(newest.next[0]).actions, { 'secret/last': 'create' });
   });
 
+  it('leads from the path of a policy or of the API to that of the secret', () => {
+    for (const typed of ['secret/data/shop/kept', '/v1/secret/metadata/shop/kept', 'secret/data/shop/kept*']) {
+      const { next } = vault.restore(['--prefix', typed, '--before', point], 3);
+      assert.deepEqual(vault.type(next[0]).actions, { 'secret/shop/kept': 'present' });
+    }
+  });
+
   it('needs rights on just the path, and says in the preview which one is missing', async () => {
     const select = (name) => ['--prefix', `secret/narrow/${name}`, '--before', point];
     const denied = vault.restore(select('deleted'), 4, 'reader');
@@ -138,6 +156,17 @@ describe('live: kv restore for Vault', function () {
       vault.undo(done.data.journal, ['--execute'], 0, 'narrow');
       assert.deepEqual(await get(`narrow/${name}`), before);
     }
+  });
+
+  it('does not call an undo refused that has changed a secret, and continues it', async () => {
+    const words = ['--prefix', 'secret/narrow', '--before', point, '--overwrite', '--execute', ...confirm];
+    const { journal } = vault.restore(words).data;
+    await createToken('writer', { 'secret/data/narrow/*': ['read', 'update'] });
+    const stopped = vault.undo(journal, ['--execute'], 8, 'writer');
+    assert.deepEqual([await get('narrow/deleted'), await get('narrow/overwritten')], [OLD, NEW]);
+    await createToken('writer', { 'secret/data/narrow/*': ['read', 'update', 'delete'] });
+    vault.type(stopped.next[0]);
+    assert.deepEqual([await get('narrow/deleted'), await get('narrow/overwritten')], [null, NEW]);
   });
 
   it('yields to a write that comes after the preview', async () => {
@@ -159,6 +188,48 @@ describe('live: kv restore for Vault', function () {
       return { status: reply.status, body: await reply.text() };
     };
     assert.equal(await new KvMount(ask, 'secret/', 2).write('secret/raced', '{"a":1}', 2), null);
+  });
+
+  it('does not undo a later secret that has the same version number', async () => {
+    const restore = () => vault.restore(['--prefix', 'secret/reborn', '--before', point, '--execute']).data.journal;
+    const purge = () => vault.call('DELETE', 'secret/metadata/reborn');
+    await purge();
+    const journal = restore();
+    for (const [token, value] of Object.entries({ admin: NEW, root: OLD })) {
+      await purge();
+      await put('reborn', value);
+      assert.deepEqual(vault.undo(journal, ['--execute'], 0, token).actions, { 'secret/reborn': 'changed' });
+      assert.deepEqual(await get('reborn'), value);
+    }
+  });
+
+  it('says that the cluster has a later version which is only deleted, and does not destroy that', async () => {
+    const env = { VAULT_ADDR: vault.servers.endpoints[0], VAULT_TOKEN: vault.servers.token };
+    await vault.call('POST', 'secret/metadata/lone', { max_versions: 1 });
+    for (const [name, code] of Object.entries({ rotated: 0, lone: 4 })) {
+      await put(name, NEW);
+      await vault.call('DELETE', `secret/data/${name}`);
+      const { rules, findings, error } = vault.restore(['--prefix', `secret/${name}`, '--before', point], code);
+      assert.deepEqual(rules, ['later-version']);
+      execSync(`${vault.binary} ${(error?.hint ?? findings[0].fix).split(': vault ')[1]}`, { env });
+      assert.deepEqual(await get(name), NEW);
+    }
+  });
+
+  it('reads a secret that has expired since the backup, and none that was deleted in it', async () => {
+    for (const name of ['expired', 'deleted']) {
+      await vault.call('POST', `secret/metadata/narrow/timed/${name}`, { delete_version_after: '4s' });
+      await put(`narrow/timed/${name}`, OLD);
+    }
+    await vault.call('DELETE', 'secret/data/narrow/timed/deleted');
+    const time = await vault.moment();
+    await until('the expiry', async () => (await get('narrow/timed/expired')) === null, 10_000);
+    await vault.call('DELETE', 'secret/metadata/narrow/timed/expired');
+    await vault.shipped();
+    const denied = vault.restore(['--prefix', 'secret/narrow/timed/expired', '--before', time], 3, 'narrow');
+    assert.ok(denied.rules.includes('expired-in-copy'));
+    const { actions } = vault.restore(['--prefix', 'secret/narrow/timed', '--before', time, '--execute']);
+    assert.deepEqual([actions, await get('narrow/timed/expired')], [{ 'secret/narrow/timed/expired': 'create' }, OLD]);
   });
 
   it('does not count on a version that Vault would drop', async () => {

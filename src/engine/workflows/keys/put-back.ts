@@ -140,6 +140,7 @@ function reviewObjects(keys: readonly PlannedKey[], objects: ObjectAccess, { has
       return (change.content?.value as KeptValue).read();
     },
     isNew: action === 'create',
+    version: change.revision,
   }));
   return objects.review(changes, 'restore');
 }
@@ -252,7 +253,10 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
       ...(target.objects && { expected: replaced?.value.read(), attachment: attachment?.read() }),
     }));
     const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS });
-    journal.end(revisions);
+    journal.end(
+      revisions,
+      batch.map(({ candidate }) => target.objects?.stampOf(keyName(candidate.change.key)) ?? null),
+    );
     for (const [at, planned] of batch.entries()) if (revisions[at] === null) planned.action = 'conflict';
     done += batch.length;
     target.progress?.(0, 0, `${done} of ${due.length} keys written`);

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { type ExactJsonObject, isJsonObject, parseExactJson, writeExactJson } from '../../../formats/json/exact.ts';
-import { KeysUnavailableError } from '../../../live/failures.ts';
+import { KeysUnavailableError, unlessFailed } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
   FoundObject,
@@ -17,11 +17,12 @@ import { type Finding, finding } from '../../../model/finding.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { LogIndex } from '../../../model/raft.ts';
+import type { StateAsOf } from '../../../model/state-as-of.ts';
 import { retry } from '../../../system/wait.ts';
 import { APIS, CONFIGURATION, parseAnswer, parseAs } from './api.ts';
 import type { Ask } from './consul-kv.ts';
 import { errorText, toForeignAnswer, toHttpFailure } from './failures.ts';
-import { describeEffect, toSpecification } from './nomad-jobs.ts';
+import { describeEffect, describePurge, toSpecification } from './nomad-jobs.ts';
 import {
   type Answer,
   callFor,
@@ -52,6 +53,7 @@ interface Name {
 
 export class NomadObjects implements ObjectAccess {
   readonly shortfalls = [];
+  private readonly stamps = new Map<string, string>();
 
   /** @param region The one that the operator has named. */
   constructor(
@@ -80,7 +82,7 @@ export class NomadObjects implements ObjectAccess {
       throw new UsageError(`--${namespace === '' ? 'namespace' : 'job'} is empty`, 'Give a name');
   }
 
-  async search(selection: ObjectSelection, upTo: LogIndex | null, visit: (object: FoundObject) => void) {
+  async search(selection: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void) {
     const { prefix, namespace = '*', jobs = [] } = selection;
     const variables =
       prefix === undefined && jobs.length > 0 ? [] : await this.list('vars', VARIABLE_NAMES, namespace, prefix ?? '');
@@ -97,12 +99,24 @@ export class NomadObjects implements ObjectAccess {
     }
     const places = new Map<string, string[]>();
     await callForEach(names, async (name) => {
-      const object = await (name.kind === 'job' ? this.findJob(name, upTo ?? Infinity) : this.findVariable(name));
+      const object = await (name.kind === 'job' ? this.findJob(name, asOf.index ?? Infinity) : this.findVariable(name));
       if (object === null) return;
       if (places.get(name.namespace)?.push(object.key) === undefined) places.set(name.namespace, [object.key]);
       visit(object);
     });
     return { deleted: [], places: Array.from(places, ([name, keys]) => ({ name, keys })), findings };
+  }
+
+  /** Policies end a path with a star, and the screens of this tool begin one with its namespace. */
+  respell(selection: ObjectSelection): ObjectSelection[] {
+    const { namespace, jobs } = selection;
+    const prefix = selection.prefix?.trim().replaceAll(/^\/+|\*$/g, '');
+    const plain = prefix === selection.prefix ? [] : [{ ...selection, prefix }];
+    const names = [...(prefix === undefined ? [] : [prefix]), ...(jobs ?? [])];
+    const first = namespace ?? names[0]?.split('/')[0];
+    if (names.length === 0 || !names.every((name) => name.startsWith(`${first}/`))) return plain;
+    const rest = (name: string): string => name.slice(name.indexOf('/') + 1);
+    return [...plain, { namespace: first, prefix: prefix && rest(prefix), jobs: jobs?.map(rest) }];
   }
 
   /** A token that may not see the namespace finds out with its write. */
@@ -142,16 +156,24 @@ export class NomadObjects implements ObjectAccess {
       .filter(({ key }) => parseName(key).kind === 'job')
       .map((job) => ({ ...job, ...parseName(job.key) }));
     for (const { path } of jobs) {
-      const namespaces = jobs.flatMap((job) => (job.path === path && job.isNew ? [job.namespace] : []));
+      const namespaces = jobs.flatMap((job) => (job.path === path ? [job.namespace] : []));
       if (namespaces.length > 1)
         throw new UsageError(
-          `the job ${path} is missing from the namespaces ${showList(namespaces)}`,
+          `the job ${path} would be written in the namespaces ${showList(namespaces)}`,
           'Say which one you mean with --namespace',
         );
     }
     return callForEach(jobs, async (job) => {
       const { key, value, isNew } = job;
-      if (value === null) return finding('job-stopped', 'warn', `the ${key} will be purged, which stops its tasks`);
+      if (value === null) return finding('job-stopped', 'warn', `the ${key} ${describePurge(await this.read(job))}`);
+      const specification = parseExactJson(toText(value)) as ExactJsonObject;
+      // Nomad would take it for a new parameterized job, which never runs.
+      if (specification['Dispatched'] === true)
+        throw new RefusedError(
+          'job-rejected',
+          `the ${key} was dispatched, and such a job cannot be registered`,
+          'Read its payload and metadata with snapshot rehearse --shell, and use nomad job dispatch',
+        );
       const body = `{"Job":${toText(value)}}`;
       // A plan checks the rights and the job as a registration does, and stores nothing.
       const plan = await this.call('write', job, { method: 'POST', body, isQuestion: true, also: REJECTED }, '/plan');
@@ -161,7 +183,7 @@ export class NomadObjects implements ObjectAccess {
           `the cluster would reject the ${key}: ${errorText(plan.body)}`,
           'Create what it lacks, or read the job with snapshot rehearse --shell and change it',
         );
-      const effect = describeEffect(parseExactJson(toText(value)) as ExactJsonObject, isNew);
+      const effect = describeEffect(specification, isNew);
       return finding('job-scheduled', 'warn', `the ${key} ${effect}`);
     });
   }
@@ -173,6 +195,10 @@ export class NomadObjects implements ObjectAccess {
 
   async readRevision(): Promise<null> {
     return null;
+  }
+
+  stampOf(key: string): string | undefined {
+    return this.stamps.get(key);
   }
 
   private async list<T>(kind: string, schema: z.ZodType<T[] | null>, namespace: string, prefix: string): Promise<T[]> {
@@ -235,9 +261,16 @@ export class NomadObjects implements ObjectAccess {
     const source = attachment === undefined ? '' : `,"Submission":${toText(attachment)}`;
     const body = `{"Job":${toText(value)},"EnforceIndex":true,"JobModifyIndex":${revision}${source}}`;
     const answer = await this.call('write', name, { method: 'POST', body, also: REJECTED });
-    if (!REJECTED.includes(answer.status)) return Number(parseObject(answer)['JobModifyIndex']);
+    if (!REJECTED.includes(answer.status)) return this.noteJob(name, Number(parseObject(answer)['JobModifyIndex']));
     if (/Enforcing job modify index/.test(answer.body)) return null;
     throw toHttpFailure(answer, `write the ${toKey(name)}`, APIS.nomad, 'possible');
+  }
+
+  /** Nomad may store another text than it was sent, as for a job of an older release, so the value cannot identify it. */
+  private async noteJob(name: Name, revision: number): Promise<number> {
+    const stored = await unlessFailed(this.read(name));
+    if (stored && Number(stored['JobModifyIndex']) === revision) this.stamps.set(toKey(name), stampJob(stored));
+    return revision;
   }
 
   private call(verb: Verb, name: Name, call: ObjectCall, part = '', query = ''): Promise<Answer> {
@@ -270,8 +303,12 @@ function parseName(key: string): Name {
 
 function toFound({ kind }: Name, stored: ExactJsonObject) {
   return kind === 'job'
-    ? { value: toSpecification(stored), revision: Number(stored['JobModifyIndex']) }
+    ? { value: toSpecification(stored), revision: Number(stored['JobModifyIndex']), stamp: stampJob(stored) }
     : { value: Buffer.from(writeExactJson(stored['Items'] ?? {})), revision: Number(stored['ModifyIndex']) };
+}
+
+function stampJob(job: ExactJsonObject): string {
+  return writeExactJson(job['SubmitTime'] ?? null);
 }
 
 function parseObject({ body, endpoint }: Answer): ExactJsonObject {

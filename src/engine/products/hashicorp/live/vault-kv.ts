@@ -11,11 +11,13 @@ const BAD_REQUEST = 400;
 
 const VERSION = z.object({
   version: z.number(),
+  created_time: z.string().optional(),
   deletion_time: z.string().default(''),
+  destroyed: z.boolean().default(false),
   custom_metadata: z.record(z.string(), z.string()).nullish(),
 });
 const READ = z.object({ data: z.object({ metadata: VERSION }) });
-const WRITTEN = z.object({ data: z.object({ version: z.number() }) });
+const WRITTEN = z.object({ data: VERSION });
 const NAMES = z.object({ data: z.object({ keys: z.array(z.string()) }) });
 const SETTINGS = z.object({
   data: z.object({
@@ -32,8 +34,11 @@ export interface Secret {
   readonly data: string | null;
   /** Also set for one that is deleted or destroyed. It is 0 in version 1, and for a secret without metadata. */
   readonly version: number;
+  /** When that version was written. The numbers begin again after the metadata was deleted, so only this identifies it. */
+  readonly createdAt?: string | undefined;
   /** When it was deleted, or is going to be. */
   readonly deletedAt: string | null;
+  readonly isDestroyed?: boolean | undefined;
   readonly customMetadata: Readonly<Record<string, string>> | null;
 }
 
@@ -49,7 +54,7 @@ export class KvMount {
   ) {}
 
   /** The path that policies and the API use. */
-  route(part: 'data' | 'metadata' | 'delete', key: string): string {
+  route(part: 'data' | 'metadata' | 'delete' | 'undelete', key: string): string {
     return this.version === 1 ? key : `${this.path}${part}/${key.slice(this.path.length)}`;
   }
 
@@ -61,7 +66,9 @@ export class KvMount {
     const facts: Secret = {
       data: null,
       version: metadata?.version ?? 0,
+      createdAt: metadata?.created_time,
       deletedAt: metadata?.deletion_time || null,
+      isDestroyed: metadata?.destroyed,
       customMetadata: metadata?.custom_metadata ?? null,
     };
     if (answer.status === MISSING) return metadata === undefined ? NO_SECRET : facts;
@@ -98,7 +105,7 @@ export class KvMount {
   }
 
   /** Returns the new version, or null if the current one is not `after`. Version 1 checks nothing, and returns 0. */
-  async write(key: string, data: string, after: number): Promise<number | null> {
+  async write(key: string, data: string, after: number): Promise<Pick<Secret, 'version' | 'createdAt'> | null> {
     const [what, route] = [`write ${key}`, this.route('data', key)];
     const body = this.version === 1 ? data : `{"options":{"cas":${after}},"data":${data}}`;
     const answer = await this.call(what, route, 'create update', {
@@ -107,7 +114,10 @@ export class KvMount {
       also: [BAD_REQUEST],
       isUnguarded: this.version === 1,
     });
-    if (answer.status !== BAD_REQUEST) return this.version === 1 ? 0 : this.parse(WRITTEN, answer).data.version;
+    if (answer.status !== BAD_REQUEST) {
+      const written = this.version === 1 ? null : this.parse(WRITTEN, answer).data;
+      return { version: written?.version ?? 0, createdAt: written?.created_time };
+    }
     if (/check-and-set parameter did not match/.test(answer.body)) return null;
     throw toHttpFailure(answer, what, APIS.vault);
   }
@@ -120,6 +130,12 @@ export class KvMount {
       if ((await this.call(what, this.route('delete', key), 'update', call)).status !== DENIED) return;
     }
     await this.call(what, this.route('data', key), 'delete', { method: 'DELETE', isUnguarded: true });
+  }
+
+  /** Does nothing if the token may not. */
+  async undelete(key: string, version: number): Promise<void> {
+    const call: ObjectCall = { method: 'POST', body: JSON.stringify({ versions: [version] }), also: [DENIED] };
+    await this.call(`undelete ${key}`, this.route('undelete', key), 'update', call);
   }
 
   private call(what: string, route: string, needs: string, call: ObjectCall, query = ''): Promise<Answer> {

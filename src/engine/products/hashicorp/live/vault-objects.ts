@@ -16,6 +16,7 @@ import { formatCommand, shellCommand } from '../../../model/command.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { counted, showList } from '../../../model/measure-words.ts';
+import type { StateAsOf } from '../../../model/state-as-of.ts';
 import { APIS, parseAnswer } from './api.ts';
 import type { Ask } from './consul-kv.ts';
 import { toForeignAnswer } from './failures.ts';
@@ -27,6 +28,7 @@ const MOUNTS = '/v1/sys/internal/ui/mounts';
 const STANDBY = [429, 472, 473];
 const GIVE_TOKEN = 'Log in, or give a valid one with --token-file <file> or VAULT_TOKEN';
 const PATHS_PER_QUESTION = 500;
+const DEFAULT_VERSIONS = 10;
 
 const MOUNT = z.object({
   data: z.object({
@@ -41,6 +43,9 @@ export class VaultObjects implements ObjectAccess {
   private readonly mounts: KvMount[] = [];
   private readonly mountSettings = new Map<KvMount, Promise<KvSettings | null>>();
   private readonly withoutMetadata: string[] = [];
+  /** What `get` has seen of the secrets whose last version is deleted or destroyed. */
+  private readonly marks = new Map<string, Secret>();
+  private readonly stamps = new Map<string, string | undefined>();
 
   constructor(
     private readonly ask: Ask,
@@ -72,22 +77,44 @@ export class VaultObjects implements ObjectAccess {
       throw new RefusedError('not-authorized', 'the cluster does not accept the token', GIVE_TOKEN);
   }
 
-  async search({ prefix }: ObjectSelection, _upTo: unknown, visit: (object: FoundObject) => void) {
+  async search({ prefix }: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void) {
     const path = toPath(prefix);
     const mount = await this.findMount(path);
     if (mount === null) return this.explainNoMount(path);
     const { keys, findings } = await listSecrets(mount, path);
     const found: string[] = [];
     const deleted: SearchNotes['deleted'][number][] = [];
+    const expired: string[] = [];
     await callForEach(keys, async (key) => {
-      const secret = await mount.read(key);
+      let secret = await mount.read(key);
+      if (hasExpiredSince(secret, asOf)) {
+        await mount.undelete(key, secret.version);
+        secret = await mount.read(key);
+        if (secret.data === null) return void expired.push(key);
+      }
       if (secret.data === null) return void (secret.version > 0 && deleted.push({ key, at: secret.deletedAt }));
       const attachment = mount.version === 1 ? undefined : describeMetadata(secret, await mount.readSettings(key));
       found.push(key);
       visit({ key, value: Buffer.from(secret.data), version: secret.version || null, attachment });
     });
+    if (expired.length > 0) {
+      const message = `this state holds ${counted(expired.length, 'secret')} that delete_version_after has deleted since, such as ${expired[0]}`;
+      const fix = `To read that, the token needs update on ${mount.route('undelete', expired[0] ?? '')} in the backup`;
+      findings.push(finding('expired-in-copy', 'error', message, { fix }));
+    }
     const places = found.length === 0 ? [] : [{ name: mount.path, version: mount.version, keys: found }];
     return { deleted, places, findings };
+  }
+
+  /** Policies, logs and the API write a path otherwise than `vault kv get` does. */
+  respell({ prefix }: ObjectSelection): ObjectSelection[] {
+    const typed = toPath(prefix);
+    const plain = typed.trim().replace(/\*$/, '');
+    const paths = [plain, plain.replace(/^v1\//, '')].flatMap((path) => [
+      path,
+      path.replace(/\/(?:data|metadata)(?:\/|$)/, '/'),
+    ]);
+    return [...new Set(paths)].filter((path) => path !== typed && path !== '').map((path) => ({ prefix: path }));
   }
 
   async checkPlace({ name, version = 1, keys: [key = name] }: ObjectPlace): Promise<Finding | null> {
@@ -103,8 +130,10 @@ export class VaultObjects implements ObjectAccess {
 
   async get(bytes: Uint8Array) {
     const key = toText(bytes);
-    const { data, version } = await (await this.requireMount(key)).read(key);
-    return { found: data === null ? null : { value: Buffer.from(data), revision: version } };
+    const secret = await (await this.requireMount(key)).read(key);
+    const { data, version, createdAt } = secret;
+    if (data === null && version > 0) this.marks.set(key, secret);
+    return { found: data === null ? null : { value: Buffer.from(data), revision: version, stamp: createdAt } };
   }
 
   changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
@@ -122,19 +151,15 @@ export class VaultObjects implements ObjectAccess {
       await this.requireRights(planned.slice(at, at + PATHS_PER_QUESTION));
     const unguarded = planned.filter(({ mount }) => mount.version === 1).length;
     const message = `KV version 1 has no check-and-set, so ${counted(unguarded, 'secret is', 'secrets are')} read just before the write`;
-    return unguarded === 0
-      ? []
-      : [finding('no-check-and-set', 'warn', message, { fix: 'Stop other writers meanwhile' })];
+    const warning = finding('no-check-and-set', 'warn', message, { fix: 'Stop other writers meanwhile' });
+    return [...(await this.findLaterVersions(changes)), ...(unguarded === 0 ? [] : [warning])];
   }
 
-  /** Vault keeps the larger of the two numbers of versions, and 10 if neither is set. */
   async keepsRevision(key: string, revision: number): Promise<boolean> {
     const mount = await this.requireMount(key);
     if (mount.version === 1 || (await mount.read(key, revision)).deletedAt !== null) return false;
-    if (!this.mountSettings.has(mount)) this.mountSettings.set(mount, mount.readSettings());
-    const settings = [await mount.readSettings(key), await this.mountSettings.get(mount)];
-    const most = Math.max(...settings.map((each) => each?.max_versions ?? 0));
-    if (most > 0 || !settings.includes(null)) return most !== 1;
+    const most = await this.countKeptVersions(key);
+    if (most !== null) return most > 1;
     // The last write would have removed the version before it, if only one were kept.
     return revision > 1 && (await mount.read(key, revision - 1)).version > 0;
   }
@@ -143,6 +168,10 @@ export class VaultObjects implements ObjectAccess {
     const mount = await this.requireMount(key);
     const { data } = mount.version === 1 ? { data: null } : await mount.read(key, revision);
     return data === null ? null : Buffer.from(data);
+  }
+
+  stampOf(key: string): string | undefined {
+    return this.stamps.get(key);
   }
 
   private async change({ key: bytes, revision, value, expected, attachment }: ObjectChange): Promise<number | null> {
@@ -154,7 +183,9 @@ export class VaultObjects implements ObjectAccess {
     if (now.data !== null && now.version !== revision) return null;
     if (value === null) return mount.delete(key, now.version).then(() => now.version);
     const written = await mount.write(key, toText(value), now.version);
-    const hadNoMetadata = mount.version !== 1 && written === 1;
+    if (written === null) return null;
+    this.stamps.set(key, written.createdAt);
+    const hadNoMetadata = mount.version !== 1 && written.version === 1;
     // The value is written, so a failure of its metadata must not make it look like a conflict or a failed write.
     if (
       hadNoMetadata &&
@@ -162,7 +193,47 @@ export class VaultObjects implements ObjectAccess {
       !(await unlessFailed(mount.writeMetadata(key, toText(attachment))))
     )
       this.withoutMetadata.push(key);
-    return written;
+    return written.version;
+  }
+
+  /** Vault keeps the larger of the two numbers of versions, and 10 if neither is set. Null if the token cannot tell. */
+  private async countKeptVersions(key: string): Promise<number | null> {
+    const mount = await this.requireMount(key);
+    if (!this.mountSettings.has(mount)) this.mountSettings.set(mount, mount.readSettings());
+    const settings = [await mount.readSettings(key), await this.mountSettings.get(mount)];
+    const most = Math.max(...settings.map((each) => each?.max_versions ?? 0));
+    return most > 0 ? most : settings.includes(null) ? null : DEFAULT_VERSIONS;
+  }
+
+  /**
+   * A secret that was changed after the backup and then deleted looks just missing, and would come back outdated.
+   * @throws {RefusedError} `later-version`, if the write would make Vault drop a version that can be undeleted.
+   */
+  private async findLaterVersions(changes: readonly PlannedObject[]): Promise<Finding[]> {
+    const later = changes.flatMap(({ key, version }) => {
+      const mark = this.marks.get(key);
+      return mark === undefined || mark.version === version ? [] : [{ ...mark, key }];
+    });
+    const vault = (verb: string, { key, version }: (typeof later)[number]): string =>
+      formatCommand(shellCommand('vault', 'kv', verb, `-versions=${version}`, key));
+    const intact = later.filter(({ isDestroyed }) => isDestroyed !== true);
+    await callForEach(intact, async (secret) => {
+      if ((await this.countKeptVersions(secret.key)) === 1)
+        throw new RefusedError(
+          'later-version',
+          `${secret.key} has a deleted version that the backup lacks, and keeps only one, so the write would destroy it`,
+          `Give it up with ${vault('destroy', secret)} and run this again, or bring it back: ${vault('undelete', secret)}`,
+        );
+    });
+    const first = intact[0] ?? later[0];
+    if (first === undefined) return [];
+    const names = later.length === 1 ? `${first.key} was` : `${first.key} and ${later.length - 1} more were`;
+    const message = `${names} written after this state and then deleted, so the value of the backup may be outdated`;
+    const fix =
+      intact.length === 0
+        ? 'Use a later state of the backup if there is one'
+        : `Vault still has the last value, which needs no restore: ${vault('undelete', first)}`;
+    return [finding('later-version', 'warn', message, { fix })];
   }
 
   /** A token without the default policy may not ask. The write then shows its rights. */
@@ -228,6 +299,16 @@ export class VaultObjects implements ObjectAccess {
 
 function toPath(prefix = ''): string {
   return prefix.replace(/^\/+/, '');
+}
+
+/**
+ * `delete_version_after` goes by the clock, so a copy hides what was still there at the time of its backup. Such a mark lies
+ * whole seconds after the write, to the nanosecond, which tells it from a delete even if the clocks differ.
+ */
+function hasExpiredSince({ data, isDestroyed, createdAt = '', deletedAt }: Secret, { time }: StateAsOf): boolean {
+  if (data !== null || isDestroyed === true || deletedAt === null || time === null) return false;
+  const [written, deleted] = [createdAt, deletedAt].map((each) => /\.\d+/.exec(each)?.[0]);
+  return written === deleted && Date.parse(deletedAt) >= Date.parse(time);
 }
 
 function unknownMount(key: string): RefusedError {
