@@ -1,11 +1,11 @@
 // Whether the targets of a restore drill may take this backup. It changes nothing, and runs before the cut.
+import net from 'node:net';
 import { RefusedError } from '../../../errors.ts';
 import { printable } from '../../../model/control-characters.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { compareVersions, majorMinor } from '../../../model/version.ts';
 import { readNetwork } from '../../../sites/addresses.ts';
-import type { HostServer } from '../../../sites/servers/find-server.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { addressOf, hostOf } from '../../../system/route.ts';
 import type { Spare } from './spares.ts';
@@ -13,19 +13,22 @@ import type { Spare } from './spares.ts';
 const ASK_MS = 3000;
 
 export async function refuseBackup(spares: readonly Spare[], snapshot: SnapshotFileReport): Promise<RefusedError[]> {
-  const servers = spares.map(({ host }) => host.server);
-  return [await refuseMembers(servers, snapshot), refuseOldRelease(spares, snapshot)].filter((each) => each !== null);
+  return [await refuseMembers(spares, snapshot), refuseOldRelease(spares, snapshot)].filter((each) => each !== null);
 }
 
 /** A member that has lost its disk looks like a spare, but its cluster still sends to it and counts on it. */
-async function refuseMembers(servers: readonly HostServer[], { peerAddresses = {} }: SnapshotFileReport) {
+async function refuseMembers(spares: readonly Spare[], { peerAddresses = {} }: SnapshotFileReport) {
   const members = Object.values(peerAddresses).map((urls) =>
     urls.map(addressOf).filter((address) => /^[\w[][\w.:[\]-]*:\d+$/.test(address)),
   );
   const names = [...new Set(members.flat().map(hostOf))];
   const places = await settleAll(
-    servers.map(async ({ host }) => {
-      const { own, resolved } = await readNetwork(host, names);
+    spares.map(async ({ host: { server, identity } }) => {
+      const { host } = server;
+      // A container has only the names that its engine gives it. Asking DNS for those of others may take a time-out.
+      const advertised = (identity?.address ?? '').split(',').map(hostOf);
+      const mayBeOwn = (name: string): boolean => net.isIP(name) !== 0 || [host.name, ...advertised].includes(name);
+      const { own, resolved } = await readNetwork(host, host.abilities.showsMachine ? names : names.filter(mayBeOwn));
       const isHere = (address: string): boolean => resolved[hostOf(address)]?.some((ip) => own.includes(ip)) === true;
       return { host, listed: members.filter((addresses) => addresses.some(isHere)) };
     }),
