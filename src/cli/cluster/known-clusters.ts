@@ -47,11 +47,12 @@ export async function findKnownClusters(product: string | undefined, env: NodeJS
     notes.push(
       `${counted(unlisted, 'server runs', 'servers run')} in a pod, or in a container that this user cannot list. For pods, use --statefulset`,
     );
-  const profiles = Object.entries(saved instanceof InspectorError ? {} : saved);
+  const profiles = saved instanceof InspectorError ? [] : saved;
+  notes.push(...profiles.flatMap(({ error }) => error?.message ?? []));
   return {
     containers: local.groups.map(offerContainers),
     processes: local.processes.map(offerProcess),
-    profiles: profiles.map(([name, profile]) => offerProfile(name, profile)),
+    profiles: profiles.flatMap(({ name, profile }) => (profile === null ? [] : offerProfile(name, profile))),
     notes: notes.map((note) => (note.endsWith('?') ? note : asSentence(note, ['docker', 'podman']))),
   };
 }

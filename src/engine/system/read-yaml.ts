@@ -41,25 +41,41 @@ export class YamlError extends UsageError {
  * @throws {YamlError}
  */
 export function readYaml<Schema extends z.ZodType>(text: string, schema: Schema, file: YamlFile): z.output<Schema> {
+  return openYaml(text, file).read(schema);
+}
+
+export interface YamlDocument {
+  /** What stands at this path, unchecked. */
+  readonly valueAt: (path: Path) => unknown;
+  /** Checks the part at this path, as `readYaml` does with the whole. A mistake elsewhere does not matter. */
+  readonly read: <Schema extends z.ZodType>(schema: Schema, part?: Path) => z.output<Schema>;
+}
+
+/** Parses a text once, for reading several parts of it. @throws {YamlError} If it is not YAML. */
+export function openYaml(text: string, file: YamlFile): YamlDocument {
   const [document, typed] = parseDocument(text, file);
   const refuse = (path: Path, problem: string, hint = file.hint, at = path): YamlError => {
     const field = file.nameField?.(path, document) ?? path.join('.');
     return new YamlError(file.name, findLine(text, at), field, problem, hint);
   };
-  for (const path of findTypographic(document, file.prose ?? []).slice(0, MOST_LOOKUPS))
-    if (findField(text, path).isPlain)
-      throw refuse(path, 'stands in typographic quotes', 'Replace them with straight quotes (")');
-  for (;;) {
-    const parsed = schema.safeParse(document);
-    if (parsed.success) return parsed.data;
-    if (convertScalars(parsed.error.issues, document, typed)) continue;
-    const { path, problem, unknownKey } = describeIssue(parsed.error.issues, document);
-    if (unknownKey === undefined) throw refuse(path, problem);
-    throw refuse(path, problem, `Correct or remove it: an unknown key is never ignored. ${file.hint}`, [
-      ...path,
-      unknownKey,
-    ]);
-  }
+  const read = <Schema extends z.ZodType>(schema: Schema, part: Path = []): z.output<Schema> => {
+    for (const path of findTypographic(valueAt(document, part), file.prose ?? [], part).slice(0, MOST_LOOKUPS))
+      if (findField(text, path).isPlain)
+        throw refuse(path, 'stands in typographic quotes', 'Replace them with straight quotes (")');
+    for (;;) {
+      const parsed = schema.safeParse(valueAt(document, part));
+      if (parsed.success) return parsed.data;
+      const issues = parsed.error.issues.map((issue) => ({ ...issue, path: [...part, ...issue.path] }));
+      if (convertScalars(issues, document, typed)) continue;
+      const { path, problem, unknownKey } = describeIssue(issues, document);
+      if (unknownKey === undefined) throw refuse(path, problem);
+      throw refuse(path, problem, `Correct or remove it: an unknown key is never ignored. ${file.hint}`, [
+        ...path,
+        unknownKey,
+      ]);
+    }
+  };
+  return { valueAt: (path) => valueAt(document, path), read };
 }
 
 /** Returns the document twice: with every value as text, and with the types that YAML sees. */

@@ -1,47 +1,38 @@
 import os from 'node:os';
 import path from 'node:path';
-import { z } from 'zod';
 import { UnreadableError, UsageError } from '../../errors.ts';
-import { showList } from '../../model/measure-words.ts';
+import { findObjectStoreScheme } from '../../model/repository-location.ts';
+import { shellQuote } from '../../model/shell-quote.ts';
 import { orElse } from '../../system/or-else.ts';
-import { CLUSTER_KINDS } from '../../products/index.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { pathExists } from '../../system/permission.ts';
+import { ANY_PROFILES, PROFILE, PROFILE_HINT, type WrittenProfile } from './schema.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
 
-const texts = z.union([z.string().transform((text) => [text]), z.array(z.string()).min(1)]);
+/** The keys that name a file on this machine. */
+export const LOCAL_FILES = [
+  'cacert',
+  'cert',
+  'key',
+  'token-file',
+  'sudo-password-file',
+  'kubeconfig',
+  'identity',
+  'rehearse-token-file',
+  'login-token-file',
+] as const;
 
-/** A profile holds the flags that would name a cluster on the command line. */
-const PROFILE = z.strictObject({
-  endpoint: texts.optional(),
-  'cluster-kind': z.enum(CLUSTER_KINDS).optional(),
-  region: z.string().optional(),
-  cacert: z.string().optional(),
-  cert: z.string().optional(),
-  key: z.string().optional(),
-  'tls-server-name': z.string().optional(),
-  'token-file': z.string().optional(),
-  host: texts.optional(),
-  'sudo-password-file': z.string().optional(),
-  container: texts.optional(),
-  statefulset: z.string().optional(),
-  context: z.string().optional(),
-  kubeconfig: z.string().optional(),
-  'helper-image': z.string().optional(),
-  from: z.string().optional(),
-  'service-stop': z.string().optional(),
-  'service-start': z.string().optional(),
-});
-
-/** A configuration whose profiles are not checked. */
-export const ANY_PROFILES = z.strictObject({ profiles: z.record(z.string(), z.unknown()).nullable() });
-export const PROFILE_HINT = `Below "profiles:", each name holds any of ${showList(Object.keys(PROFILE.shape))}`;
-
-export type Profile = z.output<typeof PROFILE> & {
+/** A profile whose paths on this machine are absolute. */
+export type Profile = WrittenProfile & {
   /** `from` as a path on this machine, for use without hosts. */
   readonly localFrom?: string | undefined;
 };
+
+export type NamedProfile = { readonly name: string } & (
+  | { readonly profile: Profile; readonly error: null }
+  | { readonly profile: null; readonly error: UsageError }
+);
 
 /** Returns `~/.config/raft-inspector/config.yaml`, unless XDG_CONFIG_HOME names another directory. */
 export function configFile(env: NodeJS.ProcessEnv): string {
@@ -49,24 +40,20 @@ export function configFile(env: NodeJS.ProcessEnv): string {
   return path.join(home, 'raft-inspector/config.yaml');
 }
 
-/** All profiles as they are written, or none if there is no file. @throws {UsageError} When the file is invalid. */
-export async function readProfiles(env: NodeJS.ProcessEnv): Promise<Record<string, Profile>> {
-  const file = configFile(env);
-  if (!pathExists(file)) return {};
-  return (await readConfig(file, z.strictObject({ profiles: z.record(z.string(), PROFILE) }))).profiles;
-}
-
-export function readConfigText(file: string): string {
-  try {
-    return readTextFile(file, MAX_CONFIG_BYTES);
-  } catch (cause) {
-    throw cause instanceof UnreadableError ? new UsageError(cause.message, cause.hint, { cause }) : cause;
-  }
-}
-
-async function readConfig<Schema extends z.ZodType>(file: string, schema: Schema): Promise<z.output<Schema>> {
-  const { readYaml } = await import('../../system/read-yaml.ts');
-  return readYaml(readConfigText(file), schema, { name: file, hint: PROFILE_HINT });
+/**
+ * Every name in the file, with its profile or its own error. There are none without a file.
+ * @throws {UsageError} When the file as a whole cannot be read.
+ */
+export async function readProfiles(env: NodeJS.ProcessEnv): Promise<NamedProfile[]> {
+  if (!pathExists(configFile(env))) return [];
+  return [...(await openConfig(env))].map(([name, read]) => {
+    try {
+      return { name, profile: read(), error: null };
+    } catch (error) {
+      if (!(error instanceof UsageError)) throw error;
+      return { name, profile: null, error };
+    }
+  });
 }
 
 /** A mistake in another profile does not matter. @throws {UsageError} When there is no such profile, or it is invalid. */
@@ -77,22 +64,46 @@ export async function readProfile(name: string, env: NodeJS.ProcessEnv): Promise
       `there is no profile ${name}: ${file} does not exist`,
       `Create it: profiles: { ${name}: { endpoint: https://10.0.0.11:2379 } }`,
     );
-  const names = Object.keys((await readConfig(file, ANY_PROFILES)).profiles ?? {});
-  const own = z.object({ profiles: z.object({ [name]: PROFILE }) });
-  const profile = names.includes(name) ? (await readConfig(file, own)).profiles[name] : undefined;
-  if (profile === undefined)
-    throw new UsageError(`${file} has no profile ${name}`, `It has ${names.join(', ') || 'none'}`);
-  const at = (place: string | undefined): string | undefined =>
-    place === undefined ? undefined : path.resolve(path.dirname(file), place.replace(/^~(?=\/)/, env['HOME'] ?? '~'));
-  const { cacert, cert, key, 'token-file': tokenFile } = profile;
-  return {
-    ...profile,
-    cacert: at(cacert),
-    cert: at(cert),
-    key: at(key),
-    'token-file': at(tokenFile),
-    'sudo-password-file': at(profile['sudo-password-file']),
-    kubeconfig: at(profile.kubeconfig),
-    localFrom: at(profile.from),
-  };
+  const readers = await openConfig(env);
+  const read = readers.get(name);
+  if (read === undefined)
+    throw new UsageError(`${file} has no profile ${name}`, `It has ${[...readers.keys()].join(', ') || 'none'}`);
+  return read();
+}
+
+export function readConfigText(file: string): string {
+  try {
+    return readTextFile(file, MAX_CONFIG_BYTES);
+  } catch (cause) {
+    throw cause instanceof UnreadableError ? new UsageError(cause.message, cause.hint, { cause }) : cause;
+  }
+}
+
+async function openConfig(env: NodeJS.ProcessEnv): Promise<Map<string, () => Profile>> {
+  const file = configFile(env);
+  const { openYaml } = await import('../../system/read-yaml.ts');
+  // Quotes are checked for each profile, and not for the whole.
+  const document = openYaml(readConfigText(file), { name: file, hint: PROFILE_HINT, prose: ['profiles'] });
+  return new Map(
+    Object.keys(document.read(ANY_PROFILES).profiles ?? {}).map((name) => [
+      name,
+      () => withPaths(document.read(PROFILE, ['profiles', name]), path.resolve(path.dirname(file)), env),
+    ]),
+  );
+}
+
+function withPaths(written: WrittenProfile, directory: string, env: NodeJS.ProcessEnv): Profile {
+  const at = (place: string): string => path.resolve(directory, place.replace(/^~(?=\/)/, env['HOME'] ?? '~'));
+  // A command that begins with ./ or ../ names a script, which must be the same in every working directory.
+  const script = (line: string): string =>
+    line.replace(/^\.\.?\//, (start) => `${shellQuote(path.resolve(directory, start))}/`);
+  const { from, repo, check, spares, 'unseal-command': unseal } = written;
+  const profile = { ...written };
+  for (const key of LOCAL_FILES) if (written[key] !== undefined) profile[key] = at(written[key]);
+  if (repo !== undefined && findObjectStoreScheme(repo) === null) profile.repo = at(repo);
+  if (check !== undefined) profile.check = check.map(script);
+  if (unseal !== undefined) profile['unseal-command'] = script(unseal);
+  if (!Array.isArray(spares) && spares?.kubeconfig !== undefined)
+    profile.spares = { ...spares, kubeconfig: at(spares.kubeconfig) };
+  return from === undefined ? profile : { ...profile, localFrom: at(from) };
 }

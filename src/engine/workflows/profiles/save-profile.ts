@@ -8,7 +8,8 @@ import { REAL_FILES } from '../../system/file-ops.ts';
 import { orElse } from '../../system/or-else.ts';
 import { readYaml } from '../../system/read-yaml.ts';
 import { unwritableError } from '../../operations/steps/unwritable.ts';
-import { ANY_PROFILES, configFile, type Profile, PROFILE_HINT, readConfigText } from './profile.ts';
+import { configFile, type Profile, readConfigText } from './profile.ts';
+import { ANY_PROFILES, PROFILE_HINT } from './schema.ts';
 import { pathExists } from '../../system/permission.ts';
 
 const VALUES = [
