@@ -10,8 +10,8 @@ export const ROOT_HELP = `Diagnose, repair and back up Raft clusters: etcd, Cons
 
   Lost some data     kv restore        inspect history   snapshot restore
   Look at data       inspect member    inspect log       inspect keys
-  Every day          member list       member replace    leader stepdown
-  Before an upgrade  snapshot save     upgrade plan      upgrade run
+  Every day          status            member list       member replace
+  Upgrade            snapshot save     upgrade run       leader stepdown
   Every quarter      drill run         drill report      snapshot rehearse
   Practise           lab up            lab kill          lab partition
   Advanced           runbook, node, bench, autocomplete, version

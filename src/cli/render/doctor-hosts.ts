@@ -4,14 +4,15 @@ import { type Command, command } from '../../engine/model/command.ts';
 import { checkStatus, type DoctorCheck, worstFirst } from '../../engine/model/doctor-check.ts';
 import type { HostsReport, RemoteHostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import type { Answer } from '../frame/base-command.ts';
-import { checkedAnswer, checkRows, doctorLines } from './doctor.ts';
+import { checkedAnswer, doctorLines, foldedRows, isQuiet, judgeReport, type Verdict } from './doctor.ts';
 import { hang, head } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
-import { counted } from '../../engine/model/measure-words.ts';
+import type { Finding } from '../../engine/model/finding.ts';
+import { counted, showList } from '../../engine/model/measure-words.ts';
 
-/** The answer of `doctor host --host`. Only with `isVerbose` does the screen give a row to each check that passed. */
-export function hostsAnswer(report: HostsReport, recover: Command, isVerbose: boolean): Answer<HostsReport> {
+/** The answer of `doctor host --host`. */
+export function hostsAnswer(report: HostsReport, recover: Command): Answer<HostsReport> {
   const answers = report.hosts.map((host) => checkedAnswer(host));
   const places = report.hosts.flatMap(({ place }) => place ?? []);
   return {
@@ -25,7 +26,7 @@ export function hostsAnswer(report: HostsReport, recover: Command, isVerbose: bo
     ),
     *screen(style) {
       yield* head(style, ...summarize(report));
-      yield* hostSections(report.hosts, isVerbose, style);
+      for (const host of report.hosts) yield* ['', ...section(host, style)];
     },
   };
 }
@@ -49,7 +50,11 @@ export function nextAfterHost(checks: readonly DoctorCheck[], recover: Command, 
  * The answer of `doctor`. Its exit code says whether the cluster works, so a check that fails on a host is a warning
  * among its findings.
  */
-export function doctorAnswer(report: DoctorReport, next: readonly Command[], isVerbose: boolean): Answer<DoctorReport> {
+export function doctorAnswer(
+  report: DoctorReport,
+  next: readonly Command[],
+  changes: readonly Finding[] = [],
+): Answer<DoctorReport> & { readonly verdict: Verdict } {
   const { data, findings, exits } = checkedAnswer(report);
   const hosts = (report.hosts ?? []).map((host) => checkedAnswer(host));
   const ofHosts = hosts.flatMap((host) =>
@@ -59,15 +64,22 @@ export function doctorAnswer(report: DoctorReport, next: readonly Command[], isV
   );
   return {
     data: { ...data, ...(hosts.length > 0 && { hosts: hosts.map((host) => host.data) }) },
-    findings: [...findings, ...ofHosts],
+    verdict: judgeReport(report, changes),
+    findings: [...changes, ...findings, ...ofHosts],
     exits,
     next,
-    screen: (style) => [...doctorLines(report, next, style), ...hostSections(report.hosts ?? [], isVerbose, style)],
+    screen: (style) => [...doctorLines(report, next, style, changes), ...hostSections(report.hosts ?? [], style)],
   };
 }
 
-export function hostSections(hosts: readonly RemoteHostReport[], isVerbose: boolean, style: Style): string[] {
-  return hosts.flatMap((host) => ['', ...section(host, isVerbose, style)]);
+/** Without `--verbose`, the hosts on which every check has passed share one line. */
+export function hostSections(hosts: readonly RemoteHostReport[], style: Style): string[] {
+  const isServing = ({ name }: DoctorCheck): boolean => name === 'serving';
+  const well = style.verbose ? [] : hosts.filter(({ checks }) => checks.every(isQuiet) && checks.some(isServing));
+  const sections = hosts.flatMap((host) => (well.includes(host) ? [] : ['', ...section(host, style)]));
+  if (well.length === 0) return sections;
+  const names = showList(well.map(({ host }) => host));
+  return [...sections, '', ...hang(style, '', `${style.strong(names)}  no check failed`)];
 }
 
 function summarize({ state, hosts }: HostsReport): [verdict: string, object: string] {
@@ -81,7 +93,7 @@ function summarize({ state, hosts }: HostsReport): [verdict: string, object: str
   return [hasWarning ? 'WARNING' : 'HEALTHY', `no check failed on ${counted(hosts.length, 'host')}`];
 }
 
-function* section(report: RemoteHostReport, isVerbose: boolean, style: Style): Lines {
+function* section(report: RemoteHostReport, style: Style): Lines {
   const { host, kind, dataDir, pid, checks } = report;
   const [first] = checks;
   if (first?.name === 'host') {
@@ -94,7 +106,5 @@ function* section(report: RemoteHostReport, isVerbose: boolean, style: Style): L
   const state = checks.some(({ name }) => name === 'serving') ? 'running' : 'not running';
   const process = kind === null ? [] : pid === null ? state : `pid ${pid}`;
   yield [style.strong(host), report.fork ?? kind ?? [], dataDir ?? [], process].flat().join('  ');
-  const passed = isVerbose ? [] : checks.filter(({ ok }) => ok === true);
-  yield* checkRows(worstFirst(checks.filter((check) => !passed.includes(check))), style);
-  if (passed.length > 0) yield* hang(style, `  ${style.good('ok')}    `, passed.map(({ name }) => name).join(', '));
+  yield* foldedRows(worstFirst(checks), style);
 }

@@ -3,31 +3,55 @@ import type { JoinReport } from '../../engine/workflows/doctor/join/examine-join
 import type { HostReport } from '../../engine/workflows/doctor/host/examine-host.ts';
 import type { DoctorReport } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { endpointLines } from './endpoints.ts';
-import { capitals, hang, head, steps } from './screen.ts';
+import { capitals, hang, head, steps, warningLines } from './screen.ts';
 import { type Lines, type Style, padTo } from './style.ts';
 import { EXIT } from '../../engine/errors.ts';
-import { finding } from '../../engine/model/finding.ts';
+import { type Finding, finding } from '../../engine/model/finding.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { diagnosisLines } from './diagnosis.ts';
 import { counted } from '../../engine/model/measure-words.ts';
 
+/** The first words of the screens of `doctor`, the worst first. */
+const VERDICTS = ['UNHEALTHY', 'UNPROTECTED', 'UNVERIFIED', 'WARNING', 'DONE', 'HEALTHY', 'PROTECTED'] as const;
+export type Verdict = (typeof VERDICTS)[number];
+
+export function isWorse(verdict: Verdict, other: Verdict): boolean {
+  return VERDICTS.indexOf(verdict) < VERDICTS.indexOf(other);
+}
+
+/** @param changes What is said about the changes of other commands. */
+export function judgeReport(report: DoctorReport, changes: readonly Finding[] = []): Verdict {
+  if (report.diagnosis !== null) return 'UNHEALTHY';
+  const hasFailedHost = report.hosts?.some(({ checks }) => checks.some(({ ok }) => ok === false)) === true;
+  return report.state === 'well' && (hasFailedHost || changes.length > 0) ? 'WARNING' : healthWord(report);
+}
+
 /** The screen of `doctor` up to its hosts: the diagnosis, the checks with the failed ones first, and the steps. */
-export function* doctorLines(report: DoctorReport, next: readonly Command[], style: Style): Lines {
+export function* doctorLines(
+  report: DoctorReport,
+  next: readonly Command[],
+  style: Style,
+  changes: readonly Finding[] = [],
+): Lines {
   const { diagnosis, hosts = [], unexamined = [] } = report;
   const failed = hosts.flatMap(({ checks }) => checks.filter(({ ok }) => ok === false));
-  const word =
-    diagnosis !== null ? 'UNHEALTHY' : report.state === 'well' && failed.length > 0 ? 'WARNING' : healthWord(report);
   const summary = [
     verdict(report.checks),
     ...(failed.length === 0 ? [] : [`${failed.length} failed on the hosts`]),
     ...(unexamined.length === 0 ? [] : [`${counted(unexamined.length, 'member')} not examined`]),
   ].join('; ');
-  yield* head(style, word, summary, `${report.fork ?? report.kind}  cluster ${report.clusterId}`);
+  yield* head(
+    style,
+    judgeReport(report, changes),
+    summary,
+    `${report.fork ?? report.kind}  cluster ${report.clusterId}`,
+  );
+  if (changes.length > 0) yield* [...warningLines(changes, style), ''];
   yield* diagnosisLines(diagnosis, next, style);
   if (report.endpoints !== undefined) yield* endpointLines(report.endpoints, style);
   // Without a leader the checks keep their order, because the first failure is the one to fix.
   const hasLeader = report.checks.find(({ name }) => name === 'leader')?.ok !== false;
-  yield* checkRows(hasLeader ? worstFirst(report.checks) : report.checks, style);
+  yield* foldedRows(hasLeader ? worstFirst(report.checks) : report.checks, style);
   if (report.steps.length > 0)
     yield* steps(
       style,
@@ -48,9 +72,9 @@ export function* joinLines({ state, kind, clusterId, name, address, checks }: Jo
   yield* checkRows(worstFirst(checks), style);
 }
 
-function healthWord({ state, checks }: Pick<DoctorReport, 'state' | 'checks'>): string {
+function healthWord({ state, checks }: Pick<DoctorReport, 'state' | 'checks'>): Verdict {
   if (state === 'well') return checks.some(({ ok, fix }) => ok === null && fix !== undefined) ? 'WARNING' : 'HEALTHY';
-  return state === 'ill' ? 'UNHEALTHY' : capitals(state);
+  return ({ ill: 'UNHEALTHY', unverified: 'UNVERIFIED', done: 'DONE' } as const)[state];
 }
 
 function verdict(checks: readonly DoctorCheck[]): string {
@@ -91,6 +115,25 @@ export function* checkRows(checks: readonly DoctorCheck[], style: Style): Lines 
     if (fix !== undefined)
       yield* hang(style, ' '.repeat(width + 10), fixCommand === undefined ? style.dim(fix) : style.command(fix));
   }
+}
+
+/** Whether a check has passed, or has had nothing to judge. */
+export function isQuiet(check: DoctorCheck): boolean {
+  return check.ok === true || (checkStatus(check) === 'unknown' && check.isUnknown !== true);
+}
+
+/**
+ * Like `checkRows`, but without `--verbose` the checks that have passed share one line.
+ * @param answers The names of those that keep their row, because they tell what was asked.
+ */
+export function* foldedRows(checks: readonly DoctorCheck[], style: Style, answers: readonly string[] = []): Lines {
+  const folded = style.verbose ? [] : checks.filter((check) => isQuiet(check) && !answers.includes(check.name));
+  yield* checkRows(
+    checks.filter((check) => !folded.includes(check)),
+    style,
+  );
+  const passed = folded.filter(({ ok }) => ok === true).map(({ name }) => name);
+  if (passed.length > 0) yield* hang(style, `  ${style.good('ok')}    `, passed.join(', '));
 }
 
 /**

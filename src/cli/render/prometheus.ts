@@ -4,7 +4,7 @@ import { escapeControl } from '../frame/escape.ts';
 import type { Lines } from './style.ts';
 
 type Value = number | boolean | null;
-type Sample = [labels: Readonly<Record<string, string>>, value: Value];
+type Sample = readonly [labels: Readonly<Record<string, string>>, value: Value];
 
 /** `member list --format prom`: the Prometheus text format, version 0.0.4. Unknown values have no sample. */
 export function* prometheusLines(
@@ -48,7 +48,7 @@ export function* prometheusLines(
   }
 }
 
-function* gaugeLines(name: string, help: string, samples: readonly Sample[]): Lines {
+export function* gaugeLines(name: string, help: string, samples: readonly Sample[]): Lines {
   const known = samples.filter(([, sample]) => sample !== null);
   if (known.length > 0) yield* [`# HELP ${name} ${help}`, `# TYPE ${name} gauge`];
   for (const [labels, sample] of known) {

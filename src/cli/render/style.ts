@@ -13,7 +13,7 @@ const STATES = {
     '+ ok ready pass passed verified healthy protected up leader done already applied already-applied built already-built undone already-undone ' +
     'fenced already-fenced not-fenced lifted restored consistent equal nothing-to-recover loss-none on-track complete',
   caution:
-    '~ preview incomplete warning partly-done interrupted could-not-run unverifiable unverified degraded fragile due different applying undoing now ' +
+    '~ preview unproven incomplete warning partly-done interrupted could-not-run unverifiable unverified degraded fragile due different applying undoing now ' +
     'catching-up starting paused killed stopped torn-tail encrypted worse loss-possible loss-unknown',
   bad: '- unhealthy unprotected fail conflict failed bad none damaged unreadable not-ready broken down silent no-leader no-source refused drift loss-certain gaps failing',
 };

@@ -1,7 +1,13 @@
 // Where the password for sudo comes from: a flag, the environment, the profile or the terminal, in that order.
 import { UsageError } from '../../engine/errors.ts';
 import { suggestSudoPasswordFile } from '../../engine/model/command.ts';
-import { setSudoPasswordSource, type SudoPassword, type SudoPasswordSource } from '../../engine/sites/sudo-password.ts';
+import {
+  scopeSudoPassword,
+  setSudoPasswordSource,
+  type SudoPassword,
+  type SudoPasswordSource,
+} from '../../engine/sites/sudo-password.ts';
+import type { NamedProfile } from '../../engine/workflows/profiles/profile.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { isTerminal } from '../frame/output.ts';
 import { findPasswordFlaw, PasswordFile } from './password-file.ts';
@@ -32,6 +38,11 @@ class OperatorPassword implements SudoPasswordSource {
     if (file !== null) return file.read();
     if (host === null || !isTerminal(0) || !isTerminal(2)) return null;
     return this.ask(`Password for sudo on ${escapeControl(host)} (used for all hosts): `);
+  }
+
+  /** Whether a flag or the environment has given one. */
+  get isGiven(): boolean {
+    return this.file !== null || this.typed !== undefined;
   }
 
   /** Only the first question is asked. */
@@ -88,6 +99,24 @@ export async function chooseSudoPassword(flags: SudoFlagValues, clearScreen: () 
     if (operator.file.isLasting) suggestSudoPasswordFile({ path: operator.file.path });
   } else if (ofEnvironment !== undefined) operator.file = new PasswordFile(ofEnvironment, FILE_VARIABLE);
   setSudoPasswordSource(socket === undefined ? operator : (await import('./relay.ts')).relayedSource(socket, operator));
+}
+
+/**
+ * For a command that examines several clusters at once. Unless the operator has given a password, the hosts of a profile
+ * get only that of its own file, and nobody is asked. Profiles with the same file share their tries.
+ */
+export function separatePasswords(): <T>(named: NamedProfile, work: () => T) => T {
+  if (operator.isGiven) return (_named, work) => work();
+  setSudoPasswordSource(null);
+  const scopes = new Map<string, ReturnType<typeof scopeSudoPassword>>();
+  return ({ name, profile }, work) => {
+    const path = profile?.['sudo-password-file'];
+    if (path === undefined) return work();
+    const file = new PasswordFile(path, `sudo-password-file in the profile ${name}`);
+    const scope = scopes.get(path) ?? scopeSudoPassword({ read: async () => file.read() });
+    scopes.set(path, scope);
+    return scope(work);
+  };
 }
 
 /** For a profile that no flag names, such as that of a plan. */

@@ -79,11 +79,7 @@ directory. It always removes the file and changes nothing else. Use --no-write t
         dataDir,
         access: opened.access,
       }).finally(() => opened.close());
-      return hostsAnswer(
-        all,
-        all.hosts.length > 1 ? command('recover run', [], named) : recoverAll,
-        this.globals.verbose,
-      );
+      return hostsAnswer(all, all.hosts.length > 1 ? command('recover run', [], named) : recoverAll);
     }
     if (flags.profile !== undefined)
       throw new UsageError(`the profile ${flags.profile} names no hosts`, 'Add the key host to it, or give --host');

@@ -6,7 +6,7 @@ import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/f
 import { checkedAnswer, doctorLines } from '../../cli/render/doctor.ts';
 import { durationFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
 import { isNamedByVariables, withCluster, liveFlags, type OpenedCluster } from '../../cli/cluster/live-command.ts';
-import { nameCluster } from '../../cli/cluster/name-cluster.ts';
+import { chooseNext, lookAtCluster, TO_EXAMINE } from '../../cli/cluster/doctor-look.ts';
 import { diagnosisLines } from '../../cli/render/diagnosis.ts';
 import { logAnswer } from '../../cli/render/doctor-log.ts';
 import { doctorAnswer, hostSections } from '../../cli/render/doctor-hosts.ts';
@@ -14,37 +14,25 @@ import { withMoreData, withPartialResult } from '../../cli/frame/failure.ts';
 import { manner, showOnStderr } from '../../cli/frame/output-options.ts';
 import { withEndpoints } from '../../cli/render/endpoints.ts';
 import type { Lines, Style } from '../../cli/render/style.ts';
-import { withChanges } from '../../cli/cluster/changes.ts';
 import { warningLines } from '../../cli/render/screen.ts';
 import type { OtherChanges } from '../../engine/operations/change/notices.ts';
 import { unlessFailed } from '../../engine/live/failures.ts';
-import type { MemberList } from '../../engine/live/member-list.ts';
 import {
   buildReport,
   type DoctorReport,
   type Examination,
-  examine,
   NoListError,
 } from '../../engine/workflows/doctor/cluster/examine.ts';
 import { describeCure } from '../../engine/workflows/doctor/cluster/maintenance.ts';
 import { hostsOf } from '../../engine/workflows/doctor/cluster/next-steps.ts';
-import { investigate, type Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
+import type { Investigation } from '../../engine/workflows/doctor/diagnose/investigate.ts';
 import { explainLog, type LogReport } from '../../engine/workflows/doctor/log/explain.ts';
 import { InspectorError, NoClusterError, UnreachableError, UsageError } from '../../engine/errors.ts';
-import {
-  command,
-  type Command,
-  type ConnectionFlags,
-  formatCommand,
-  type ToolCommand,
-  withFlags,
-} from '../../engine/model/command.ts';
+import { command, type ConnectionFlags, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { REAL_CLOCK } from '../../engine/system/wait.ts';
-import { findChangesAndDrills, recordsOf } from '../../engine/operations/change/connected-cluster.ts';
+import { findChangesAndDrills } from '../../engine/operations/change/connected-cluster.ts';
 import { cureCluster } from '../../engine/workflows/doctor/cluster/cure-cluster.ts';
 
-const TIMEOUT_MS = 5000;
 const STEP_MS = 5 * 60_000;
 
 type DoctorData = DoctorReport | LogReport | ProtectionReport;
@@ -52,7 +40,7 @@ type DoctorData = DoctorReport | LogReport | ProtectionReport;
 export default class Doctor extends ChangeCommand<DoctorData> {
   static override summary = 'Find out what is wrong with a cluster, and how to repair it';
   static override description = `Prints what is wrong, the evidence for it, and the command that repairs it, followed by
-the result of each check.
+the checks that need attention. The first line is the worst verdict, and --verbose shows every check.
 
 With --host, --statefulset or --container, it examines the cluster, each host, each disk and the end of each server's
 log. As root on a member's own machine, it does so without any flag. With --endpoint, it can only ask the servers. Give
@@ -152,7 +140,6 @@ the log.`;
   }
 
   private examineCluster(flags: Interfaces.InferredFlags<typeof Doctor.flags>) {
-    const { verbose } = this.globals;
     const work = async (opened: OpenedCluster) => {
       const { cluster, isLab, connection } = opened;
       const [seen, verdict] = await this.look(opened, true);
@@ -165,7 +152,7 @@ the log.`;
         return {
           kind: cluster.kind,
           list: found.list,
-          answer: withChanges(doctorAnswer(report, chooseNext(verdict.next, others, verdict.waysOn), verbose), others),
+          answer: doctorAnswer(report, chooseNext(verdict.next, others, verdict.waysOn), others.findings),
         };
       await cureCluster(opened, found, {
         timeoutMs: flags['step-timeout'] ?? STEP_MS,
@@ -176,7 +163,7 @@ the log.`;
       });
       const [after, left] = await this.look(opened, false);
       const done = buildReport(cluster.kind, { ...after, cures: found.cures }, left, true);
-      const answer = doctorAnswer(done, left.diagnosis === null ? [] : left.next, verbose);
+      const answer = doctorAnswer(done, left.diagnosis === null ? [] : left.next);
       return { kind: cluster.kind, list: after.list, answer };
     };
     const withSighting = async (opened: OpenedCluster) => {
@@ -185,12 +172,7 @@ the log.`;
       const { askAboutOmission } = await import('../../engine/workflows/repository/omission.ts');
       return { ...examined, sighting: await askAboutOmission({ kind: examined.kind, reached: opened.reached }) };
     };
-    return withCluster(flags, withSighting, {
-      looks: flags.execute !== true,
-      readsLogs: true,
-      showsHosts: true,
-      examinesThisHost: true,
-    });
+    return withCluster(flags, withSighting, { ...TO_EXAMINE, looks: flags.execute !== true });
   }
 
   /** An alarm of a removed member can be ended without any room. @throws {RefusedError} If no step is left. */
@@ -214,34 +196,15 @@ the log.`;
 
   /** @param offersSteps False once they have been taken, so that the same command is not suggested again. */
   private async look(opened: OpenedCluster, offersSteps: boolean): Promise<[Examination, Investigation]> {
-    const { cluster, connection } = opened;
-    const hosts =
-      opened.hosts && (await import('../../engine/workflows/doctor/diagnose/gather.ts')).beginExamination(opened.hosts);
-    const readRecords = (list: MemberList | null) => recordsOf(opened, list);
-    const subject = {
-      kind: cluster.kind,
-      connection,
-      hosts,
-      execute: null,
-      overrides: this.globals.override,
-      readRecords,
-    };
     this.progress(0, 0, 'asking the members, twice');
-    const timeoutMs = this.globals.timeout ?? TIMEOUT_MS;
-    const examined = await examine(cluster, opened, { timeoutMs, ...REAL_CLOCK }).catch(async (failure: unknown) => {
-      if (!(failure instanceof NoListError)) throw failure;
-      throw this.explain(
-        failure,
-        ...(await Promise.all([investigate(failure, subject), findChangesAndDrills(opened, null)])),
-      );
+    const [seen, investigation] = await lookAtCluster(opened, {
+      timeoutMs: this.globals.timeout,
+      overrides: this.globals.override,
+      offer: offersSteps ? (found) => this.executeCommand(found, opened.connection) : undefined,
+      onSeen: () => opened.hosts !== null && this.progress(0, 0, 'examining the hosts'),
     });
-    const checks = examined.checks.map((check) =>
-      check.fix === undefined ? check : { ...check, fix: nameCluster(check.fix, connection) },
-    );
-    const found = { ...examined, checks };
-    const execute = offersSteps && found.cures.length > 0 ? this.executeCommand(found, connection) : null;
-    if (hosts !== null) this.progress(0, 0, 'examining the hosts');
-    return [found, await investigate(found, { ...subject, execute })];
+    if (seen instanceof NoListError) throw this.explain(seen, investigation, await findChangesAndDrills(opened, null));
+    return [seen, investigation];
   }
 
   /** Without a member list the command fails, and the diagnosis stands above its error. */
@@ -251,14 +214,14 @@ the log.`;
     others: OtherChanges,
   ): InspectorError {
     const next = chooseNext(found.next, others);
-    const { json, quiet, verbose } = this.globals;
+    const { json, quiet } = this.globals;
     this.clearProgress();
     if (diagnosis !== null && diagnosis.servers.length > 0) Object.assign(error, { hint: diagnosis.repair });
     if (hosts.length > 0 && !json && !quiet)
       showOnStderr((style) => [
         ...warningLines(others.findings, style),
         ...diagnosisLines(diagnosis, next, style),
-        ...hostSections(hosts, verbose, style).slice(1),
+        ...hostSections(hosts, style).slice(1),
         '',
       ]);
     const data = {
@@ -269,23 +232,6 @@ the log.`;
     };
     return withPartialResult(withEndpoints(error, rows, next), { data, next: next.length > 0 ? next : error.next });
   }
-}
-
-/**
- * A server that a running command has stopped needs no repair. Any unfinished change but a recovery is continued after the
- * repair, because it may need a healthy cluster.
- * @param ways What the record of the last upgrade advises. It replaces any other command for an upgrade.
- */
-function chooseNext(
-  repairs: readonly Command[],
-  { isRunning, next }: OtherChanges,
-  ways: Command[] | null = null,
-): Command[] {
-  const recoveries = next.filter((each) => 'id' in each && each.id === 'recover run');
-  const isReplaced = (each: Command) => ways !== null && 'id' in each && each.id.startsWith('upgrade ');
-  const others = [...recoveries, ...repairs, ...next].filter((each) => !isReplaced(each));
-  const all = isRunning ? [] : [...others, ...(ways ?? [])];
-  return [...new Map(all.map((each) => [formatCommand(each), each])).values()];
 }
 
 /** A scheduled `--execute` must not discard the history of a cluster that still accepts writes. */

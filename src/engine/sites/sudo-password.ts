@@ -1,5 +1,6 @@
 // Decides when a host may be given the password for sudo. Hosts often share their accounts, and a few failures lock
 // one, so the password is tried on one host at a time, and a refusal ends the tries.
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { InspectorError } from '../errors.ts';
 import { unlessFailed } from '../live/failures.ts';
@@ -171,9 +172,17 @@ function passwordRefused(name: string, words: string, remedy: string): HostError
 
 let current = new SudoPasswords(null);
 
-/** One password serves all hosts of this process, however they were named. */
+const scoped = new AsyncLocalStorage<SudoPasswords>();
+
+/** One password serves all hosts of this process, however they were named, unless it works on several clusters. */
 export function sudoPasswords(): SudoPasswords {
-  return current;
+  return scoped.getStore() ?? current;
+}
+
+/** Returns a function whose work, and all that this starts, takes its password from this source alone. */
+export function scopeSudoPassword(source: SudoPasswordSource | null): <T>(work: () => T) => T {
+  const passwords = new SudoPasswords(source);
+  return (work) => scoped.run(passwords, work);
 }
 
 export function setSudoPasswordSource(source: SudoPasswordSource | null): void {

@@ -20,7 +20,7 @@ export class DirectoryStore implements ObjectStore {
   async *list(folder: string, after = ''): AsyncGenerator<ListedObject> {
     const directory = this.pathTo(folder);
     const names = (await this.unlessMissing(directory, fs.promises.readdir(directory))) ?? [];
-    for (const name of names.map((own) => `${folder}/${own}`).sort()) {
+    for (const name of names.map((own) => path.posix.join(folder, own)).sort()) {
       if (name <= after && !after.startsWith(`${name}/`)) continue;
       const stat = fs.statSync(this.pathTo(name), { throwIfNoEntry: false });
       if (stat?.isDirectory() === true) yield* this.list(name, after);

@@ -29,7 +29,7 @@ export interface ObjectStore {
    * object, and its listings may have to pass deleted ones. The format of the repository does not depend on that.
    */
   readonly isBucket?: boolean;
-  /** Yields the objects below a folder in the order of their names, beginning after the name `after`. */
+  /** Yields the objects below a folder, or all for the empty one, in the order of their names, beginning after the name `after`. */
   list(folder: string, after?: string, options?: ListOptions): AsyncIterable<ListedObject>;
   /** Returns null if there is no such object. */
   get(name: string): Promise<AsyncIterable<Uint8Array> | null>;

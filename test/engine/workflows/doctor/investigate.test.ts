@@ -78,7 +78,7 @@ async function doctor(
     overrides: [],
     readRecords: async () => ({ found: { member: record, upgrade }, places: [] }) as never,
   });
-  const { screen, findings = [], data } = doctorAnswer(buildReport(kind, seen, found, false), found.next, false);
+  const { screen, findings = [], data } = doctorAnswer(buildReport(kind, seen, found, false), found.next);
   const errors = findings.filter(({ severity }) => severity === 'error').map(({ rule }) => rule);
   return { data, errors, text: [...screen(STYLE)].join('\n'), next: found.next.map(formatCommand) };
 }

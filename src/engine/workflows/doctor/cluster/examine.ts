@@ -58,6 +58,8 @@ export interface Examination {
   readonly cures: readonly Cure[];
   /** The sizes of the databases, if they are known. */
   readonly space?: readonly MemberSpace[] | null;
+  /** When the first of the servers' certificates expires. */
+  readonly certificateEndsMs?: number | undefined;
   /** The member whose state differs from that of the majority. */
   readonly odd?: string | undefined;
   /** Present if there is no leader, or the endpoints disagree. */
@@ -197,6 +199,12 @@ async function takeSecondSample(
     cures,
     space: storage.space,
     odd,
+    certificateEndsMs: [
+      ...[...certificates, ...peerCertificates].flatMap(({ validToMs }) => validToMs ?? []),
+      ...last.members.flatMap(({ certificateEnds }) =>
+        certificateEnds === undefined ? [] : Date.parse(certificateEnds),
+      ),
+    ].sort((a, b) => a - b)[0],
     failing: replies.flatMap(({ list, endpoint }) => (list === null ? endpoint : [])),
   };
 }

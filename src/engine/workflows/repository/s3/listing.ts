@@ -17,7 +17,8 @@ export async function* listObjects(
   const { bucket, prefix } = client.settings;
   // S3 has no upper bound, but all names between two others share their beginning.
   const shared = before === undefined ? '' : findSharedStart(after, before);
-  const scope = { Bucket: bucket, Prefix: prefix + (shared.startsWith(`${folder}/`) ? shared : `${folder}/`) };
+  const start = folder === '' ? '' : `${folder}/`;
+  const scope = { Bucket: bucket, Prefix: prefix + (shared.startsWith(start) ? shared : start) };
   let position: Partial<ListObjectsV2Request> | null = {
     ...(after !== '' && { StartAfter: prefix + after }),
     MaxKeys: pageSize,
