@@ -1,19 +1,15 @@
 import { choiceFlag, flagsIn, FORMATS, splitCommas } from '../cli/flags/common.ts';
 import { type Answer, BaseCommand } from '../cli/frame/base-command.ts';
 import { enforceLimits } from '../cli/frame/time-limit.ts';
-import { gatherStatus } from '../cli/status/gather.ts';
+import { gatherAll } from '../cli/status/gather.ts';
 import { statusMetrics } from '../cli/status/metrics.ts';
 import { statusScreen } from '../cli/status/screen.ts';
-import { separatePasswords } from '../cli/sudo/source.ts';
 import { UsageError } from '../engine/errors.ts';
 import { command } from '../engine/model/command.ts';
 import { finding } from '../engine/model/finding.ts';
 import { showList } from '../engine/model/measure-words.ts';
-import { sleep } from '../engine/system/wait.ts';
 import { chooseExit, type ClusterStatus, summarizeStatus } from '../engine/workflows/doctor/cluster-status.ts';
 import { configFile, type NamedProfile, readProfiles } from '../engine/workflows/profiles/profile.ts';
-
-const LIMIT_MS = 60_000;
 
 export interface StatusData {
   clusters: ClusterStatus[];
@@ -48,18 +44,13 @@ Exits 3 if a cluster is degraded, down or unprotected, otherwise 6 if one is unk
     const { flags } = await this.parse(Status);
     this.checkOverrides([]);
     const profiles = await chooseProfiles(splitCommas(flags.profile ?? []));
-    const limitMs = this.globals.timeout ?? LIMIT_MS;
     // A lookup of a name must not keep the process either.
     const lift = enforceLimits(undefined, undefined, () => {});
-    const waiting = new AbortController();
-    const withPassword = separatePasswords();
-    const all = profiles.map((each) => withPassword(each, () => gatherStatus(each, limitMs, waiting.signal)));
-    const late = sleep(limitMs, waiting.signal).then(() => true);
-    const done = Promise.all(all.map((each) => each.done)).then(() => false);
-    this.isLate = await Promise.race([done, late]).finally(() => waiting.abort());
-    if (!this.isLate) lift();
+    const { all, isLate } = await gatherAll(profiles, this.globals.timeout);
+    this.isLate = isLate;
+    if (!isLate) lift();
 
-    const lines = all.map(({ facts }) => summarizeStatus(facts));
+    const lines = all.map(summarizeStatus);
     const clusters = lines.map(({ row }) => row);
     return {
       data: { clusters },

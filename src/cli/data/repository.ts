@@ -20,6 +20,7 @@ import { type RepositoryVerification, verifyRepository } from '../../engine/work
 import type { Answer } from '../frame/base-command.ts';
 import { findingLines, head, paragraphs, shortTable, table } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
+import { checkedAnswer } from '../render/doctor.ts';
 import { protectionLines } from './protection.ts';
 
 /** Every entry in it can be restored. A snapshot without a log is a range of one moment. */
@@ -55,7 +56,10 @@ export async function fetchFrom(location: string, options: FetchOptions): Promis
 export async function listRepository(repo: string): Promise<Answer<RepositoryData>> {
   const store = await openRepository(repo);
   const catalog = await readExistingCatalog(store);
-  const data = { ...describeCatalog(repo, catalog), protection: await readProtection(store, catalog) };
+  const data = {
+    ...describeCatalog(repo, catalog),
+    protection: checkedAnswer(await readProtection(store, catalog)).data,
+  };
   const findings = listAdvisedFindings(catalog);
   return {
     data,

@@ -152,6 +152,7 @@ export function checkedAnswer<Report extends { readonly checks: readonly DoctorC
           isUnknown: _unknown,
           isAwaited: _awaited,
           cause: _cause,
+          brief: _brief,
           ...check
         }) => check,
       ),

@@ -1,4 +1,4 @@
-// Gathers the facts about one profile for `status`. They are filled in as they arrive, so that a late cluster still has a row.
+// Gathers the facts about each profile for `status`. They are filled in as they arrive, so that a late cluster still has a row.
 import { InspectorError, UnreachableError } from '../../engine/errors.ts';
 import { resultOrError } from '../../engine/live/failures.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
@@ -9,20 +9,48 @@ import { NoListError } from '../../engine/workflows/doctor/cluster/examine.ts';
 import type { NamedProfile } from '../../engine/workflows/profiles/profile.ts';
 import { chooseNext, lookAtCluster, TO_EXAMINE } from '../cluster/doctor-look.ts';
 import { type LiveFlagValues, type OpenedCluster, withCluster } from '../cluster/live-command.ts';
+import { namesHosts } from '../cluster/live-flags.ts';
 import type { ExaminedCluster } from '../data/protection.ts';
+import { separatePasswords } from '../sudo/source.ts';
+import { awaitRoom } from './pace.ts';
 
 /** Requests get this part of the time, so that a silent member leaves enough of it for the others and the hosts. */
 const REQUEST_SHARE = 1 / 3;
 /** After this part of the time, a backup is judged without its cluster. */
 const CLUSTER_SHARE = 2 / 3;
 
-export interface Gathering {
+const LIMIT_MS = 60_000;
+const LONGEST_TURN_MS = 5000;
+
+interface Gathering {
   readonly facts: StatusFacts;
   /** It never rejects with an `InspectorError`. */
   readonly done: Promise<unknown>;
 }
 
-export function gatherStatus({ name, profile, error }: NamedProfile, limitMs: number, signal: AbortSignal): Gathering {
+/** @param timeoutMs For all together. Without it, each has its own limit. */
+export async function gatherAll(profiles: readonly NamedProfile[], timeoutMs: number | undefined) {
+  const waiting = new AbortController();
+  const deadline = timeoutMs === undefined ? null : sleep(timeoutMs, waiting.signal);
+  const withPassword = separatePasswords();
+  const onHosts = profiles.filter(({ profile }) => namesHosts(profile));
+  const turnMs = Math.min(LONGEST_TURN_MS, (timeoutMs ?? Infinity) / (2 * onHosts.length));
+  const all = new Map<NamedProfile, Gathering>();
+  let running = 0;
+  for (const each of [...profiles.filter((other) => !onHosts.includes(other)), ...onHosts]) {
+    if (onHosts.includes(each)) await awaitRoom(() => running, turnMs);
+    const gathering = withPassword(each, () => gatherStatus(each, timeoutMs ?? LIMIT_MS, waiting.signal));
+    all.set(each, gathering);
+    running += 1;
+    void Promise.allSettled([gathering.done]).then(() => (running -= 1));
+  }
+  const late = (deadline ?? sleep(LIMIT_MS, waiting.signal)).then(() => true);
+  const done = Promise.all([...all.values()].map((each) => each.done)).then(() => false);
+  const isLate = await Promise.race([done, late]).finally(() => waiting.abort());
+  return { all: profiles.flatMap((each) => all.get(each)?.facts ?? []), isLate };
+}
+
+function gatherStatus({ name, profile, error }: NamedProfile, limitMs: number, signal: AbortSignal): Gathering {
   if (profile === null)
     return { facts: { profile: name, product: null, failure: error, backup: null }, done: Promise.resolve() };
   const late = new UnreachableError(`no answer within ${showDuration(limitMs)}`, 'Give a longer --timeout');
@@ -34,7 +62,7 @@ export function gatherStatus({ name, profile, error }: NamedProfile, limitMs: nu
 
   const examine = async (opened: OpenedCluster): Promise<void> => {
     const { kind } = opened.cluster;
-    const changes = new Array<ReturnType<typeof findChangesAndDrills>>();
+    const changes: ReturnType<typeof findChangesAndDrills>[] = [];
     const [, investigation] = await lookAtCluster(opened, {
       timeoutMs: Math.min(5000, limitMs * REQUEST_SHARE),
       onSeen(seen) {

@@ -7,6 +7,8 @@ import type { Cause } from './troubles.ts';
  * Without one, the answer is unknown or there is nothing to judge.
  */
 export interface DoctorCheck extends CheckLine {
+  /** What is wrong in a few words, if `detail` comes to that only at its end. */
+  readonly brief?: string;
   /** Advice, as a sentence or as a command. */
   readonly fix?: string;
   /** Set if `fix` is a command, or describes one. A command of this tool still lacks the connection flags. */

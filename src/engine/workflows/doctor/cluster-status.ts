@@ -108,7 +108,9 @@ function judgeBackup(backup: StatusFacts['backup']): BackupState | null {
 }
 
 const ofCheck = (check: DoctorCheck | undefined, isCause: boolean): Problem[] =>
-  check === undefined ? [] : [{ cause: isCause ? (check.cause?.id ?? check.name) : null, text: check.detail }];
+  check === undefined
+    ? []
+    : [{ cause: isCause ? (check.cause?.id ?? check.name) : null, text: check.brief ?? check.detail }];
 
 function explainHealth(facts: StatusFacts): Problem {
   const { seen, investigation, failure, next } = facts;
@@ -153,9 +155,9 @@ function listWarnings(facts: StatusFacts): Problem[] {
     ),
     ...ofCheck(listChecks(facts).find(isWarning), false),
     // A rehearsal is all that a backup without any proof lacks. Doctor explains the rest.
-    ...ofBackup.map(({ name, detail }) => ({
+    ...ofBackup.map(({ name, brief, detail }) => ({
       cause: null,
-      text: detail,
+      text: brief ?? detail,
       next: name === 'restore' && isKnown(backup) && backup.provenAt === null ? rehearse : undefined,
     })),
   ];

@@ -20,6 +20,7 @@ import { GRACE_MS, isOverdue, readTasks, type TaskRecord, type TaskRecords } fro
 
 /** The same limit as that of the alert. */
 const BEHIND_MS = 60_000;
+const NO_SHIPPER = 'no shipper is running';
 const CHECK_THE_JOB = 'Check the job that runs snapshot save, or start snapshot follow';
 
 export interface Protection {
@@ -184,34 +185,53 @@ function checkLoss(
     );
   if (shipper !== null) {
     if (nowMs - completeMs > BEHIND_MS + (shipper.intervalMs ?? 0))
-      return wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG);
+      return inBrief(
+        `the shipper on ${shipper.host} is behind`,
+        wrong('backup', `${loss}, although a shipper runs on ${shipper.host}`, READ_THE_LOG),
+      );
     if (shipper.doubt !== undefined)
-      return warning('backup', `${loss}, but ${shipper.doubt.message}`, shipper.doubt.hint);
+      return inBrief(
+        shipper.doubt.message,
+        warning('backup', `${loss}, but ${shipper.doubt.message}`, shipper.doubt.hint),
+      );
     return good('backup', `${loss}, at most`);
   }
   if (waiting != null)
-    return wrong('backup', `${loss}. The shipper on ${waiting.host} runs, and waits: ${waiting.message}`, waiting.hint);
+    return inBrief(
+      `the shipper waits: ${waiting.message}`,
+      wrong('backup', `${loss}. The shipper on ${waiting.host} runs, and waits: ${waiting.message}`, waiting.hint),
+    );
   const schedule = tasks.snapshot;
   // A shipper that has run since then need not have written that record.
   if (schedule?.isOnlyBackup === true && Date.parse(schedule.endedAt) >= shippedMs) {
     const detail = `${loss}. Only snapshots are stored, one every ${showDuration(schedule.everyMs)}`;
     const isLate = nowMs - completeMs > schedule.everyMs + Math.min(GRACE_MS, schedule.everyMs + BEHIND_MS);
-    return isLate ? wrong('backup', `${detail}, and the next is overdue`, READ_THE_LOG) : good('backup', detail);
+    return isLate
+      ? inBrief('the next snapshot is overdue', wrong('backup', `${detail}, and the next is overdue`, READ_THE_LOG))
+      : good('backup', detail);
   }
   const wasShipped = schedule !== null || newest.some(({ history }) => history !== null);
   // A shipper that gets nowhere gives its lease up.
   if (wasShipped)
-    return wrong('backup', `${loss}, and no shipper is running`, `${start}. If it has been started, read its log`);
-  return checkJob(facts, nowMs - completeMs, `${loss}, and no shipper is running`);
+    return inBrief(
+      NO_SHIPPER,
+      wrong('backup', `${loss}, and ${NO_SHIPPER}`, `${start}. If it has been started, read its log`),
+    );
+  return checkJob(facts, nowMs - completeMs, `${loss}, and ${NO_SHIPPER}`);
 }
+
+const inBrief = (brief: string, check: DoctorCheck): DoctorCheck => ({ ...check, brief });
 
 /** Judges a repository that only `snapshot save` fills. */
 function checkJob({ catalog, maxAgeMs }: ProtectionFacts, ageMs: number, detail: string): DoctorCheck {
   const times = catalog.backups.map(({ fromMs }) => fromMs).filter((atMs) => !isFuture(atMs, catalog.nowMs));
   const limit = chooseAgeLimit(times);
-  if (ageMs <= (maxAgeMs ?? limit.ms)) return warning('backup', detail, 'Start snapshot follow');
+  if (ageMs <= (maxAgeMs ?? limit.ms)) return inBrief(NO_SHIPPER, warning('backup', detail, 'Start snapshot follow'));
   const fix = `${CHECK_THE_JOB}. If the job is meant to pause for so long, give doctor a limit with --max-age`;
-  return wrong('backup', `${detail}. That is more than ${limit.words}`, fix);
+  return inBrief(
+    `the newest snapshot is ${showDuration(ageMs)} old`,
+    wrong('backup', `${detail}. That is more than ${limit.words}`, fix),
+  );
 }
 
 function checkClock({ shipper }: ProtectionFacts): DoctorCheck[] {
