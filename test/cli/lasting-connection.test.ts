@@ -77,7 +77,7 @@ describe('how commands that run later reach a cluster', () => {
 
   it('with the files that the environment names, from every directory, and never with a secret', () => {
     const env = { ETCDCTL_CACERT: 'pki/ca.crt', ETCDCTL_USER: 'root:secret', RAFT_INSPECTOR_PROFILE: 'shop' };
-    const flags = lastingFlags({ cert: 'own.crt' }, 'etcd', env);
+    const flags = lastingFlags({ cert: 'own.crt' }, 'etcd', null, env);
     assert.deepEqual(
       [flags.cacert, flags.cert, flags.key, flags.profile],
       [path.resolve('pki/ca.crt'), path.resolve('own.crt'), undefined, 'shop'],

@@ -6,6 +6,7 @@ import type { ClusterKind } from '../../engine/live/cluster.ts';
 import type { LiveMember, MemberList } from '../../engine/live/member-list.ts';
 import { productNamed } from '../../engine/products/index.ts';
 import type { MemberId } from '../../engine/model/raft.ts';
+import type { Profile } from '../../engine/workflows/profiles/profile.ts';
 import { clientEnvironment } from './client-environment.ts';
 import type { LiveFlagValues } from './live-command.ts';
 
@@ -42,14 +43,19 @@ export function lastingEndpoints(
 
 /**
  * Makes the flags usable in another shell and directory, by adding the profile, region and certificates from the
- * environment and making paths absolute. The contents of keys and tokens are never included.
+ * environment and making paths absolute. A variable is left out if the profile comes before it. The contents of keys and tokens are never included.
  */
 export function lastingFlags(
   flags: LiveFlagValues,
   kind: ClusterKind,
+  profile: Profile | null,
   env: NodeJS.ProcessEnv = process.env,
 ): LiveFlagValues {
   const client = clientEnvironment(kind, env);
+  const choose = (
+    key: 'region' | 'cacert' | 'cert' | 'key' | 'tls-server-name' | 'token-file',
+    variable: string | null,
+  ) => flags[key] ?? (profile?.[key] === undefined ? (variable ?? undefined) : undefined);
   const absolute = (file: string | null | undefined): string | undefined => (file ? path.resolve(file) : undefined);
   return {
     ...flags,
@@ -59,11 +65,11 @@ export function lastingFlags(
         ? absolute(flags.from)
         : flags.from,
     kubeconfig: absolute(flags.kubeconfig),
-    region: flags.region ?? client.scope.region ?? undefined,
-    cacert: absolute(flags.cacert ?? client.cacert),
-    cert: absolute(flags.cert ?? client.cert),
-    key: absolute(flags.key ?? client.key),
-    'tls-server-name': flags['tls-server-name'] ?? client.serverName ?? undefined,
-    'token-file': absolute(flags['token-file'] ?? client.tokenFile),
+    region: choose('region', client.scope.region),
+    cacert: absolute(choose('cacert', client.cacert)),
+    cert: absolute(choose('cert', client.cert)),
+    key: absolute(choose('key', client.key)),
+    'tls-server-name': choose('tls-server-name', client.serverName),
+    'token-file': absolute(choose('token-file', client.tokenFile)),
   };
 }

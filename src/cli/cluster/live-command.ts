@@ -63,6 +63,8 @@ export interface OpenOptions {
   readonly examinesThisHost?: boolean | 'if-files-are-lost';
   /** See `TransportOptions`. */
   readonly avoidsHelpers?: boolean;
+  /** The flags as they were typed, for suggested commands, if hosts have been added to them. */
+  readonly typed?: LiveFlagValues;
   readonly env?: NodeJS.ProcessEnv;
 }
 
@@ -92,7 +94,7 @@ export async function openCluster(flags: LiveFlagValues, options: OpenOptions = 
       cluster,
       endpoints: connection.endpoints,
       isLab: flags.lab !== undefined,
-      connection: givenFlags(liveFlags, withJoinedLists(flags)),
+      connection: givenFlags(liveFlags, withJoinedLists(options.typed ?? flags)),
       tls: connection.tls,
       route: connection.route,
       hosts,
@@ -170,7 +172,7 @@ async function connectionWithoutHosts(
   const [service] = (['service-stop', 'service-start'] as const).filter((name) => flags[name] !== undefined);
   if (service !== undefined && flags.lab === undefined)
     throw new UsageError(`--${service} is a command for the hosts, and none is named`, 'Name them with --host');
-  const completed = withProfile(flags, profile, env);
+  const completed = withProfile(flags, profile);
   const from = flags.from ?? (profile?.host === undefined ? profile?.localFrom : undefined);
   if (from !== undefined && flags.lab === undefined) {
     const { connectionFrom } = await import('../../engine/sites/servers/local-server.ts');
@@ -182,7 +184,7 @@ async function connectionWithoutHosts(
   const [kind, found] = await (flags.lab === undefined
     ? resolveConnection(completed, env, looks)
     : readLabConnection(flags.lab, flags));
-  return [kind, { ...found, traceparent: env['TRACEPARENT'], ...renewing(kind, flags, completed, env) }];
+  return [kind, { ...found, traceparent: env['TRACEPARENT'], ...renewing(kind, completed, env) }];
 }
 
 async function readLabConnection(directory: string, flags: LiveFlagValues): Promise<[ClusterKind, Connection]> {

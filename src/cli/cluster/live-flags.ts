@@ -5,7 +5,7 @@ import type { Connection } from '../../engine/live/connection.ts';
 import { CLUSTER_KINDS, productNamed, PRODUCTS } from '../../engine/products/index.ts';
 import type { Profile } from '../../engine/workflows/profiles/profile.ts';
 import type { OperatorCredentials } from '../../engine/sites/servers/access.ts';
-import { engineFlag, flagsIn, splitCommas, type Values } from '../flags/common.ts';
+import { engineFlag, flagsIn, profileFlag, splitCommas, type Values } from '../flags/common.ts';
 import { noteProfileInUse } from '../sudo/source.ts';
 import { readPem } from '../../engine/system/pem-file.ts';
 import {
@@ -13,7 +13,6 @@ import {
   checkEndpoint,
   type ClientEnvironment,
   clientEnvironment,
-  isNamedIn,
   readAuthority,
   readToken,
   renewableToken,
@@ -48,7 +47,7 @@ const { certificates, text, texts } = flagsIn('CLUSTER');
 /** The flags of every command that connects to a running cluster. */
 export const liveFlags = {
   endpoint: texts('<host:port>', 'API addresses or URLs of the servers'),
-  profile: text('<name>', 'Cluster from your configuration file'),
+  profile: profileFlag,
   lab: engineFlag('<dir>', 'Use the practice cluster in this directory', 'It needs no endpoints or certificates'),
   'cluster-kind': Flags.string({
     helpGroup: 'CLUSTER',
@@ -70,42 +69,41 @@ export function namesHosts(given: Pick<LiveFlagValues, 'host' | 'container' | 's
   return (given?.host ?? given?.container ?? given?.statefulset) !== undefined;
 }
 
-/** The profile that the flags or the environment name. A practice cluster has none. */
+/** The name of the profile that the flags or the environment name. A practice cluster has none. */
+export function profileName(flags: LiveFlagValues, env: NodeJS.ProcessEnv): string | null {
+  return (flags.lab === undefined && (flags.profile ?? env['RAFT_INSPECTOR_PROFILE'])) || null;
+}
+
 export async function profileOf(flags: LiveFlagValues, env: NodeJS.ProcessEnv): Promise<Profile | null> {
-  const name = flags.profile ?? env['RAFT_INSPECTOR_PROFILE'];
-  if (name === undefined || name === '' || flags.lab !== undefined) return null;
+  const name = profileName(flags, env);
+  if (name === null) return null;
   noteProfileInUse(name);
   return (await import('../../engine/workflows/profiles/profile.ts')).readProfile(name, env);
 }
 
-/** Flags take precedence over the environment, and the environment over the profile. */
-// oxlint-disable-next-line complexity -- one object of defaults, with a line for each flag
-export function withProfile(flags: LiveFlagValues, profile: Profile | null, env: NodeJS.ProcessEnv): LiveFlagValues {
-  if (profile === null) return flags;
-  const kind = flags['cluster-kind'] ?? profile['cluster-kind'];
-  const client = kind === undefined ? null : clientEnvironment(kind, env);
-  const unlessSet = (variable: string | null | undefined, value?: string) => (variable == null ? value : undefined);
-  return {
-    ...flags,
-    'cluster-kind': kind,
-    endpoint: flags.endpoint ?? (isNamedIn(env, kind ?? null) ? undefined : profile.endpoint),
-    region: flags.region ?? unlessSet(client?.scope.region, profile.region),
-    cacert: flags.cacert ?? unlessSet(client?.cacert ?? client?.caText, profile.cacert),
-    cert: flags.cert ?? unlessSet(client?.cert, profile.cert),
-    key: flags.key ?? unlessSet(client?.key, profile.key),
-    'tls-server-name': flags['tls-server-name'] ?? unlessSet(client?.serverName, profile['tls-server-name']),
-    'token-file': flags['token-file'] ?? unlessSet(client?.token ?? client?.tokenFile, profile['token-file']),
-  };
+const CLIENT_KEYS = [
+  'cluster-kind',
+  'endpoint',
+  'region',
+  'cacert',
+  'cert',
+  'key',
+  'tls-server-name',
+  'token-file',
+] as const;
+
+/** Flags come before the profile. The environment supplies only what both leave open. */
+export function withProfile(flags: LiveFlagValues, profile: Profile | null): LiveFlagValues {
+  return { ...flags, ...Object.fromEntries(CLIENT_KEYS.map((key) => [key, flags[key] ?? profile?.[key]])) };
 }
 
 /** The part of a connection that reads the token again for every call, if the product allows that. */
 export function renewing(
   kind: ClusterKind,
-  given: LiveFlagValues,
   completed: LiveFlagValues,
   env: NodeJS.ProcessEnv,
 ): Pick<Connection, 'currentToken'> {
-  const currentToken = renewableToken((env['RAFT_INSPECTOR_TOKEN'] ? given : completed)['token-file'], env);
+  const currentToken = renewableToken(completed['token-file'], env);
   return productNamed(kind).client.token === 'renewable' ? { currentToken } : {};
 }
 
@@ -116,14 +114,14 @@ export function operatorCredentials(
   env: NodeJS.ProcessEnv,
 ): OperatorCredentials {
   return ({ name }) => {
-    const completed = withProfile({ ...flags, 'cluster-kind': name }, profile, env);
+    const completed = withProfile({ ...flags, 'cluster-kind': name }, profile);
     if (completed.region !== undefined) checkHasRegions(name);
     const own = env['RAFT_INSPECTOR_ENDPOINTS'] || clientEnvironment(name, env).endpoints;
     const endpoints = [...new Set(splitCommas(completed.endpoint ?? [own ?? '']))];
     for (const endpoint of splitCommas(flags.endpoint ?? [])) checkEndpoint(endpoint, name);
     // Certificates that are missing may come from a host, so they are not required here.
     const connection = buildConnection(name, endpoints, { ...completed, 'cluster-kind': undefined }, env);
-    return { ...connection, traceparent: env['TRACEPARENT'], ...renewing(name, flags, completed, env) };
+    return { ...connection, traceparent: env['TRACEPARENT'], ...renewing(name, completed, env) };
   };
 }
 

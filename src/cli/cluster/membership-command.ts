@@ -12,7 +12,9 @@ import type { Forecast } from '../../engine/model/forecast.ts';
 import { caseDirectory } from '../../engine/operations/install/case/case-directory.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../frame/change-command.ts';
-import { liveFlags, withCluster } from './live-command.ts';
+import { liveFlags, type LiveFlagValues, type OpenedCluster, withCluster } from './live-command.ts';
+import { ListedServers, profileLines } from './profile-line.ts';
+import type { ProfileLine } from '../../engine/model/profile-line.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
 import { manner } from '../frame/output-options.ts';
@@ -50,6 +52,7 @@ import {
   type MembershipUse,
   planChange,
   type PlannedChange,
+  UnknownJoinerError,
 } from '../../engine/workflows/membership/plan-change.ts';
 import { warnOfRejoin } from '../../engine/workflows/membership/retiring.ts';
 
@@ -79,6 +82,8 @@ export interface MembershipChangeReport extends Omit<MembershipPlan, 'steps' | '
   journal: string | null;
   /** What was done on the host of the member that has left. */
   retired?: Retired;
+  /** Set after a change that has outdated the profile. */
+  profile?: ProfileLine;
   /** What the preview has found out about the hosts. Absent if nothing is done on hosts. */
   forecast?: Pick<Forecast, 'warnings' | 'edits'>;
 }
@@ -93,6 +98,8 @@ interface Planned extends PlannedChange {
   readonly again: Command;
   /** Whether a prompt asks for the cluster id, so that no flag has to. */
   readonly isAsked: boolean;
+  /** The servers in the profile, if there is one. */
+  readonly listed: ListedServers | null;
 }
 
 /**
@@ -102,17 +109,31 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
   protected async change(flags: FlagValues, use: MembershipUse): Promise<Answer<MembershipChangeReport>> {
     // Every other refusal is the cluster's own and protects its data.
     this.checkOverrides(use.joining === undefined ? [] : OVERRIDES['member add']);
-    return withCluster(flags, async (opened) => {
+    const listed = await ListedServers.of(flags);
+    const { joining } = use;
+    const added = joining && listed?.addedHost;
+    const named = (added && listed?.flagsWith(added)) || flags;
+    return this.changeOn(named, flags, use, listed).catch((error: unknown) => {
+      // The name may have been that of a server on a host of the profile, so it is taken for a host only now.
+      const isHost = error instanceof UnknownJoinerError && added === undefined && joining !== undefined;
+      const more = isHost ? listed?.flagsWith(joining.id) : null;
+      if (more == null) throw error;
+      return this.changeOn(more, flags, use, listed);
+    });
+  }
+
+  private changeOn(named: LiveFlagValues, flags: FlagValues, use: MembershipUse, listed: ListedServers | null) {
+    const work = async (opened: OpenedCluster): Promise<Answer<MembershipChangeReport>> => {
       const { override: overrides, timeout } = this.globals;
       const join = opened.hosts === null ? {} : joinOptions(flags);
-      const options = { join, overrides, isPreview: !flags.execute, namesHosts: namesHosts(flags), from: flags.from };
+      const options = { join, overrides, isPreview: !flags.execute, namesHosts: namesHosts(named), from: flags.from };
       const found = await planChange(opened, use, options);
       const [{ list, plan }, { isLab, connection }] = [found, opened];
       await opened.compareHosts(list);
       const [{ clusterId }, { severe }] = [list, plan];
       const execute = executeFlags(clusterId, severe !== null && !isLab);
       const again = withFlags(use.command, { override: flags.override, ...connection, ...execute });
-      let planned: Planned = { ...found, again, isAsked: flags.execute };
+      let planned: Planned = { ...found, again, listed, isAsked: flags.execute };
       if (found.isDone) return alreadyAnswer(planned, use);
       const preview = previewAnswer(planned, list);
       if ((await consentTo({ ...flags, clusterId, isLab, severe, preview: preview.screen })) === 'preview')
@@ -135,7 +156,8 @@ export abstract class MembershipCommand extends ChangeCommand<MembershipChangeRe
       });
       this.clearProgress();
       return resultAnswer(planned, made);
-    });
+    };
+    return withCluster(named, work, { typed: flags });
   }
 }
 
@@ -207,7 +229,7 @@ function beforeRun({ id, isDone }: MembershipPlan['steps'][number]): StepReport 
 
 /** @param run Null where nothing was run. */
 function buildAnswer(
-  { opened, plan, settings, start, onHosts, retiring, isAsked }: Planned,
+  { opened, plan, settings, start, onHosts, retiring, isAsked, listed }: Planned,
   state: ChangeState,
   next: Command[],
   run: MadeChange | null = null,
@@ -226,8 +248,20 @@ function buildAnswer(
   // On hosts, the step that waits for a server also prepares and starts it.
   const hasActed = onHosts === null ? hasChanged(plan, steps) : steps.some(({ status }) => status === 'done');
   const changed = hasActed || retired !== undefined;
+  const hosts = { joined: onHosts?.server.host.name, left: (retiring?.server ?? onHosts?.leaving)?.host.name };
+  const movesMembers = plan.members.some(({ sign }) => sign === '+' || sign === '-') || onHosts !== null;
+  const profile = state !== 'preview' && movesMembers ? (listed?.afterChange(plan, hosts) ?? null) : null;
   return {
-    data: { state, changed, ...shown, steps, settings, journal, ...hostData(onHosts, retired) },
+    data: {
+      state,
+      changed,
+      ...shown,
+      steps,
+      settings,
+      journal,
+      ...hostData(onHosts, retired),
+      ...(profile && { profile }),
+    },
     findings,
     findingsDecide: state !== 'partial',
     exits: state === 'partial' ? [EXIT.partial] : [],
@@ -241,7 +275,8 @@ function buildAnswer(
       }
       if (retiring !== null) yield* retiringLines(retiring, retired, style);
       else if (!opened.isLab && onHosts?.isInPlace !== true) yield* retireAdviceLines(plan, product, style);
-      if (
+      if (profile !== null) yield* profileLines(profile, style);
+      else if (
         state === 'done' &&
         !opened.isLab &&
         onHosts?.isInPlace !== true &&

@@ -137,7 +137,10 @@ export function replayOptions(flags: Values<typeof targetFlags & typeof serverFl
 
 export function requireRepo({ repo }: { repo?: string | undefined }): string {
   if (repo === undefined)
-    throw new UsageError('no repository given', 'Add --repo <directory>, or --repo s3://bucket/prefix');
+    throw new UsageError(
+      'no repository given',
+      'Add --repo <directory> or --repo s3://bucket/prefix, or a profile with the key repo',
+    );
   return repo;
 }
 

@@ -79,6 +79,9 @@ export function flagsIn(helpGroup: string) {
 /** Declares the flags that `help engine` explains. */
 export const engineFlag = flagsIn('EMBEDDED ENGINE').text;
 
+/** What each command takes from it is decided in `workflows/profiles/supply.ts`. */
+export const profileFlag = flagsIn('CLUSTER').text('<name>', 'Cluster from your configuration file');
+
 /** The parsed values of a set of flags. Each may be left out. */
 export type Values<F extends Interfaces.FlagInput> = Partial<Interfaces.InferredFlags<F>>;
 

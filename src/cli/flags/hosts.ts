@@ -32,7 +32,32 @@ export async function openHosts(
   env: NodeJS.ProcessEnv = process.env,
   avoidsHelpers?: boolean,
 ): Promise<OpenedHosts | null> {
-  const profile = await profileOf(flags, env);
+  return openPlaces(flags, await profileOf(flags, env), env, avoidsHelpers);
+}
+
+/**
+ * Returns the targets of a restore drill: the hosts that the flags name, or else the spares of the profile.
+ * @throws {UsageError} If the hosts of the profile may have been meant.
+ */
+export async function openSpares(flags: LiveFlagValues): Promise<OpenedHosts | null> {
+  const profile = await profileOf(flags, process.env);
+  if (profile === null) return openPlaces(flags, null, process.env);
+  const isTyped = namesHosts(flags);
+  if (!isTyped && flags.profile !== undefined && namesHosts(profile) && (profile.spares ?? profile.repo) === undefined)
+    throw new UsageError(
+      `the profile ${flags.profile} has no spares, and a restore drill never uses the hosts of its cluster`,
+      'Add the key spares to it, or name them with --host. For a server on this machine, leave out --profile',
+    );
+  const { withSpares } = await import('../../engine/workflows/profiles/spares.ts');
+  return openPlaces(flags, withSpares(isTyped ? { ...profile, spares: undefined } : profile), process.env);
+}
+
+async function openPlaces(
+  flags: LiveFlagValues,
+  profile: Profile | null,
+  env: NodeJS.ProcessEnv,
+  avoidsHelpers?: boolean,
+): Promise<OpenedHosts | null> {
   const given = chooseNames(flags, profile);
   if (given === null) return null;
   const [{ openNamedHosts }, { accessThroughHosts }] = await Promise.all([

@@ -37,7 +37,9 @@ import { type Command, type CommandId, type ConnectionFlags, PROGRAM } from '../
 import { ClosedPipe, isTerminal, Output, terminalWidth, writeAll, writeError } from './output.ts';
 import { showDuration } from '../../engine/model/measure-words.ts';
 import { withoutMisplacedSecrets, withoutSecrets } from './hide-secrets.ts';
+import { wordsBeforeData } from './command-line.ts';
 import { noteGivenFlags } from './given-flags.ts';
+import type { TakenProfile } from './take-profile.ts';
 import { withClusterNamed } from '../cluster/name-cluster.ts';
 import { closePrompt } from '../sudo/prompt.ts';
 import { chooseSudoPassword, type SudoFlagValues } from '../sudo/source.ts';
@@ -139,6 +141,8 @@ export abstract class BaseCommand<T> extends OclifCommand {
     timeout: undefined,
     redact: 'values',
   };
+  /** The flags whose values `parse` has taken from a profile. */
+  protected fromProfile: ReadonlySet<string> = new Set();
   /** The flags that name a cluster, if there are any. */
   private connection: ConnectionFlags = {};
   private display: ProgressDisplay | undefined;
@@ -215,15 +219,20 @@ export abstract class BaseCommand<T> extends OclifCommand {
   >(options?: Interfaces.Input<F, B, A>, argv?: string[]): Promise<Interfaces.ParserOutput<F, B, A>> {
     const words = withoutMisplacedSecrets(argv ?? this.argv);
     const input = withoutStdin(options ?? (this.ctor as unknown as Interfaces.Input<F, B, A>));
-    const parsed = await super.parse<F, B, A>(input, words).catch(async (error: unknown) => {
+    const mayHaveProfile = takesProfile(input.flags) && namesProfile(words);
+    const rules = mayHaveProfile ? withOptionalRepo(input) : input;
+    const parsed = await super.parse<F, B, A>(rules, words).catch(async (error: unknown) => {
       const rejected = findRejected(error);
       if (rejected === null) throw error;
       const { explainRejected } = await import('../hints/explain.ts');
       throw explainRejected(this.thisRun.command as CommandId, words, rejected, this.config.commands) ?? error;
     });
+    const profile = mayHaveProfile ? await this.takeProfile(parsed, input.flags) : null;
+    Object.assign(parsed.flags, profile?.values);
+    this.fromProfile = new Set(Object.keys(profile?.values ?? {}));
     const flags = parsed.flags as unknown as Partial<Globals> & { 'log-file'?: string; 'time-limit'?: number };
     this.globals = { ...this.globals, ...flags };
-    this.connection = noteGivenFlags(this.thisRun.command, parsed, this.config.commands);
+    this.connection = noteGivenFlags(this.thisRun.command, parsed, this.config.commands, profile);
     const isStepwise = this.stepwiseFlag !== null && parsed.flags[this.stepwiseFlag] === true;
     this.timeLimit = chooseTimeLimit(isStepwise ? undefined : flags.timeout, flags['time-limit']);
     if (flags.json && flags.format !== undefined && flags.format !== 'json') {
@@ -245,6 +254,18 @@ export abstract class BaseCommand<T> extends OclifCommand {
       this.liftTimeout ??= enforceLimits(this.timeLimit?.ms, flags.timeout, () => this.answerTimeout());
     }
     return parsed;
+  }
+
+  private async takeProfile(
+    { argv: args, flags }: { argv: unknown[]; flags: Record<string, unknown> },
+    declared: object = {},
+  ): Promise<TakenProfile> {
+    const name = (flags['profile'] ?? process.env[PROFILE_VARIABLE] ?? '') as string;
+    if (name === '') throw new UsageError('--profile needs the name of a profile', 'Give one, or leave the flag out');
+    // The programs that this command starts must not get another profile.
+    if (process.env[PROFILE_VARIABLE] !== name) delete process.env[PROFILE_VARIABLE];
+    const { takeProfile } = await import('./take-profile.ts');
+    return takeProfile(name, { id: this.thisRun.command, args, flags: { ...flags } }, declared as never);
   }
 
   /** Reached only by errors outside `run`, such as a hook's. */
@@ -310,6 +331,29 @@ function withoutStdin<Input extends { args?: object; flags?: object; baseFlags?:
   const typedOnly = Object.entries(args).map(([name, arg]) => [name, { ...(arg as object), ignoreStdin: true }]);
   // The flags are named, because a copy of a class lacks its inherited fields.
   return { ...input, flags, baseFlags, args: Object.fromEntries(typedOnly) };
+}
+
+const PROFILE_VARIABLE = 'RAFT_INSPECTOR_PROFILE';
+
+/** A command that takes several profiles reads them itself. */
+function takesProfile(flags: object = {}): boolean {
+  return 'profile' in flags && (flags.profile as { multiple?: boolean }).multiple !== true;
+}
+
+function namesProfile(words: readonly string[]): boolean {
+  return (
+    Boolean(process.env[PROFILE_VARIABLE]) || wordsBeforeData(words).some((word) => /^--profile(?:=|$)/.test(word))
+  );
+}
+
+/** The repository that a flag depends on may come from the profile, which is read afterwards. */
+function withOptionalRepo<Input extends { flags?: object }>(input: Input): Input {
+  const flags = Object.entries(input.flags ?? {}) as [string, { dependsOn?: string[] }][];
+  const relaxed = flags.map(([name, flag]) => [
+    name,
+    { ...flag, dependsOn: flag.dependsOn?.filter((other) => other !== 'repo') },
+  ]);
+  return { ...input, flags: Object.fromEntries(relaxed) };
 }
 
 function chooseTimeLimit(timeoutMs: number | undefined, limitMs: number | undefined): TimeLimit | undefined {

@@ -113,11 +113,11 @@ VAULT_ADDR. Certificates and tokens are also taken from the variables of the pro
 If sudo on the hosts requires a password, the tool prompts for it once. Without a terminal, supply it in a file with
 --sudo-password-file or RAFT_INSPECTOR_SUDO_PASSWORD_FILE.
 
-A profile stores these flags in ~/.config/raft-inspector/config.yaml. Select it with --profile or
-RAFT_INSPECTOR_PROFILE. Flags take precedence over the environment, and the environment over the profile.
+A profile in ~/.config/raft-inspector/config.yaml stores these flags, and those for the backups and drills of a cluster.
+Select it with --profile or RAFT_INSPECTOR_PROFILE. Flags come before the profile, and that before the environment.
 
   profiles:
-    prod: {host: [ops@etcd-1, ops@etcd-2, ops@etcd-3]}`,
+    prod: {host: [etcd-1, etcd-2, etcd-3], repo: s3://backups/etcd, identity: key.txt}`,
     examples: [
       'member list --host ops@etcd-1,ops@etcd-2,ops@etcd-3',
       'member list --statefulset vault/vault --token-file vault.token',

@@ -6,7 +6,7 @@ import { readRecords } from '../../engine/operations/change/records.ts';
 import { placesBeside, sharedPlaceOf } from '../../engine/sites/record-places.ts';
 import { type FoundServers, findServers } from '../../engine/sites/servers/usable-servers.ts';
 import { examineUndo } from '../../engine/workflows/recover/run/examine-undo.ts';
-import { type LiveFlagValues, namesHosts } from '../cluster/live-flags.ts';
+import { type LiveFlagValues, namesHosts, profileOf } from '../cluster/live-flags.ts';
 import { type OpenedHosts, openHosts } from '../flags/hosts.ts';
 import { warningLines } from '../render/screen.ts';
 import { type Command, command, placeholder, withFlags } from '../../engine/model/command.ts';
@@ -57,13 +57,24 @@ export interface OpenedRun {
 type RunFlags = Partial<LiveFlagValues> & { readonly case?: string | undefined };
 
 /**
+ * Whether the flags mean the run that is recorded on hosts. A case comes before the hosts of a profile, and so does
+ * any case in the working directory if only the environment names the profile.
+ */
+export async function meansRunOnHosts(flags: RunFlags): Promise<boolean> {
+  if (namesHosts(flags)) return true;
+  const cases = flags.case === undefined ? (flags.profile === undefined ? caseDirectories() : []) : [flags.case];
+  return !cases.some(pathExists) && namesHosts(await profileOf(flags, process.env));
+}
+
+/**
  * Opens the run that the flags mean. The record beside the servers may know more of it than the case on this machine,
  * which is then brought up to date. The caller closes the hosts.
  * @throws {UsageError} If hosts are named, and no run is recorded there.
  */
 export async function openRun(flags: RunFlags): Promise<OpenedRun | null> {
-  const local = namesHosts(flags) ? null : findRunToUndo(flags.case);
-  if (local === null && !namesHosts(flags)) return null;
+  const isOnHosts = await meansRunOnHosts(flags);
+  const local = isOnHosts ? null : findRunToUndo(flags.case);
+  if (local === null && !isOnHosts) return null;
   const isOver =
     local !== null &&
     hostFlagsOfRun(local).statefulset === undefined &&

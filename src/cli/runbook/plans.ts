@@ -18,6 +18,7 @@ import { madeAt } from '../../engine/workflows/runbook/words.ts';
 import { reachedWith } from '../recover/after-apply.ts';
 import { shortId } from '../frame/change-command.ts';
 import { withCluster, type LiveFlagValues, liveFlags, type OpenedCluster } from '../cluster/live-command.ts';
+import { profileOf } from '../cluster/live-flags.ts';
 import { lastingEndpoints, lastingFlags } from '../cluster/lasting-connection.ts';
 import { resolveAddress, checkMemberId } from '../flags/member.ts';
 import { isPlannedOnHosts } from '../../engine/workflows/upgrade/upgrade-plan.ts';
@@ -201,7 +202,7 @@ export function runbookOfReplacement(flags: ReplaceFlags, timeoutMs: number): Pr
     return replaceRunbook(
       { kind, list, old, name, address, start, plan: planMembership(request, list, kind) },
       {
-        ...wordsWithout(old, list, opened, flags),
+        ...(await wordsWithout(old, list, opened, flags)),
         confirm: shortId(list.clusterId),
         made: madeAt(new Date()),
         start: flags['hook-start'] ?? (flags.lab === undefined ? undefined : startInLab(flags.lab)),
@@ -223,15 +224,15 @@ function sameName(old: LiveMember, list: MemberList, assignsIds: boolean): strin
 }
 
 /** How the cluster is reached while the old member leaves: never through it, and from every host. */
-function wordsWithout(
+async function wordsWithout(
   old: LiveMember,
   list: MemberList,
   opened: OpenedCluster,
   flags: LiveFlagValues,
-): { connection: ConnectionFlags; blanks: Blank[] } {
+): Promise<{ connection: ConnectionFlags; blanks: Blank[] }> {
   if (flags.lab !== undefined || opened.hosts !== null) return { connection: opened.connection, blanks: [] };
   const { kind } = opened.cluster;
-  const lasting = lastingFlags(flags, kind);
+  const lasting = lastingFlags(flags, kind, await profileOf(flags, process.env));
   const stays = lastingEndpoints(list, kind, opened.endpoints, old.id);
   const isSame = stays.length === opened.endpoints.length && stays.every((one) => opened.endpoints.includes(one));
   // A profile says the same, shorter.

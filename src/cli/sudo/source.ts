@@ -1,4 +1,4 @@
-// Where the password for sudo comes from: a flag, the environment, the profile or the terminal, in that order.
+// Where the password for sudo comes from: a flag, the profile, the environment or the terminal, in that order.
 import { UsageError } from '../../engine/errors.ts';
 import { suggestSudoPasswordFile } from '../../engine/model/command.ts';
 import { setSudoPasswordSource, type SudoPassword, type SudoPasswordSource } from '../../engine/sites/sudo-password.ts';
@@ -19,6 +19,7 @@ export interface SudoFlagValues {
 
 class OperatorPassword implements SudoPasswordSource {
   file: PasswordFile | null = null;
+  ofEnvironment: PasswordFile | null = null;
   profile: string | undefined;
   private ofProfile: Promise<PasswordFile | null> | undefined;
   private typed: Promise<string> | undefined;
@@ -28,7 +29,7 @@ class OperatorPassword implements SudoPasswordSource {
 
   async read(host: string | null): Promise<SudoPassword | null> {
     if (this.typed !== undefined) return this.ask('');
-    const file = this.file ?? (await (this.ofProfile ??= this.findInProfile()));
+    const file = this.file ?? (await (this.ofProfile ??= this.findInProfile())) ?? this.ofEnvironment;
     if (file !== null) return file.read();
     if (host === null || !isTerminal(0) || !isTerminal(2)) return null;
     return this.ask(`Password for sudo on ${escapeControl(host)} (used for all hosts): `);
@@ -86,7 +87,7 @@ export async function chooseSudoPassword(flags: SudoFlagValues, clearScreen: () 
     operator.file = new PasswordFile(ofFlag, '--sudo-password-file');
     operator.file.read();
     if (operator.file.isLasting) suggestSudoPasswordFile({ path: operator.file.path });
-  } else if (ofEnvironment !== undefined) operator.file = new PasswordFile(ofEnvironment, FILE_VARIABLE);
+  } else if (ofEnvironment !== undefined) operator.ofEnvironment = new PasswordFile(ofEnvironment, FILE_VARIABLE);
   setSudoPasswordSource(socket === undefined ? operator : (await import('./relay.ts')).relayedSource(socket, operator));
 }
 
@@ -101,5 +102,6 @@ export function operatorPassword(): SudoPasswordSource {
 
 /** The file that a flag or the environment names, if it can be read again later. */
 export function lastingPasswordFile(): string | undefined {
-  return operator.file?.isLasting === true ? operator.file.path : undefined;
+  const file = operator.file ?? operator.ofEnvironment;
+  return file?.isLasting === true ? file.path : undefined;
 }

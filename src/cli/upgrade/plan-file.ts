@@ -105,7 +105,10 @@ async function lastingConnection(
   flags: LiveFlagValues,
 ): Promise<UpgradePlan['connection']> {
   if (flags.lab !== undefined) return givenFlags(liveFlags, flags) as UpgradePlan['connection'];
-  const given = givenFlags(liveFlags, lastingFlags(flags, kind)) as UpgradePlan['connection'];
+  const given = givenFlags(
+    liveFlags,
+    lastingFlags(flags, kind, await profileOf(flags, process.env)),
+  ) as UpgradePlan['connection'];
   const { endpoint: _ignored, ...withoutEndpoints } = given;
   if (hosts !== null) return { ...withoutEndpoints, 'cluster-kind': kind };
   const stays = lastingEndpoints(list, kind, await withOtherEndpoints(endpoints, list, through));

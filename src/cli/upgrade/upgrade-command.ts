@@ -35,6 +35,8 @@ import {
   type UpgradeEnd,
   type UpgradeRequest,
 } from '../../engine/workflows/upgrade/carry-out.ts';
+import { isMeant } from '../../engine/workflows/profiles/supply.ts';
+import { type LiveFlagValues, profileOf } from '../cluster/live-flags.ts';
 import { keepPlan } from './plan-file.ts';
 
 /** What the command line adds to an upgrade or a rollback. */
@@ -58,9 +60,13 @@ export abstract class UpgradeCommand extends ChangeCommand<UpgradeReport> {
     request: UpgradeRequest,
     { flags, extent, describe, back }: TypedUpgrade,
   ): Promise<Answer<UpgradeReport>> {
+    // The profile may be that of the plan. One in the environment may describe another cluster than the plan's.
+    const named = request.opened.connection as LiveFlagValues;
+    const profile = isMeant({ flags: named }) ? await profileOf(named, process.env) : null;
     const prepared = await prepareUpgrade(request, {
       extent,
       unsealCommand: flags['unseal-command'],
+      usualUnsealCommand: profile?.['unseal-command'],
       restartMs: flags['restart-timeout'],
       settleMs: this.globals.timeout,
       progress: (text) => this.progress(0, 0, withPodNames(request.plan, text)),

@@ -5,7 +5,7 @@ import { reposFlag } from '../../cli/data/flags.ts';
 import { readPastRuns } from '../../cli/data/drill-history.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
-import { durationFlag, givenFlags, outputFlag, textFlag } from '../../cli/flags/common.ts';
+import { durationFlag, givenFlags, outputFlag, profileFlag, textFlag } from '../../cli/flags/common.ts';
 import { drillHistoryScreen } from '../../cli/render/drill.ts';
 import { findingLines } from '../../cli/render/screen.ts';
 import {
@@ -88,6 +88,7 @@ quarters without a drill. The period is a year, a quarter, a month, or a range s
   static override flags = {
     history: historyFlag(),
     repo: reposFlag,
+    profile: profileFlag,
     scenario: textFlag('<name>', 'Show only this drill'),
     due: Flags.boolean({ summary: 'Exit 10 if a drill is due (for cron or a systemd timer)' }),
     'max-age': durationFlag({

@@ -9,7 +9,7 @@ import { UsageError } from '../../engine/errors.ts';
 import { locateRecord, readRecord, runsBefore } from '../../engine/workflows/drill/history.ts';
 import type { DrillRecord } from '../../engine/model/drill-record.ts';
 import { command, shellCommand } from '../../engine/model/command.ts';
-import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
+import { choiceFlag, outputFlag, profileFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 
 const FORMATS = ['table', 'md', 'html', 'json', 'junit', 'yaml'] as const;
@@ -34,6 +34,7 @@ lines and no output of checks, so the report is shorter unless the directory of 
     output: outputFlag('<[host:]file>', 'File to create'),
     history: historyFlag('Directory of past runs, for the trend'),
     repo: repoFlag,
+    profile: profileFlag,
   };
 
   protected async execute(): Promise<Answer<DrillRecord>> {

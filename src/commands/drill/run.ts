@@ -8,7 +8,7 @@ import { flagsIn, givenFlags, textFlag, withJoinedLists } from '../../cli/flags/
 import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { clientEnvironment } from '../../cli/cluster/client-environment.ts';
 import { encryptionFlags, keysFrom, parseKeySource } from '../../cli/flags/encryption.ts';
-import { type OpenedHosts, openHosts } from '../../cli/flags/hosts.ts';
+import { type OpenedHosts, openHosts, openSpares } from '../../cli/flags/hosts.ts';
 import { hiddenCommand, joinFlags, joinOptions } from '../../cli/flags/join.ts';
 import { escapeControl } from '../../cli/frame/escape.ts';
 import { writeError } from '../../cli/frame/output.ts';
@@ -46,7 +46,8 @@ export default class DrillRun extends BaseCommand<DrillAnswer> {
 recover run onto spare hosts, a scratch StatefulSet or containers. It cuts the copy off from the network first, runs
 your checks against it, measures the RTO and the RPO, and deletes the copy again. Targets that hold data or belong to a
 cluster are refused. It only previews until you add --execute and confirm. After a kill, the same command cleans up
-first. Without targets, it runs at once on one isolated server on this machine.
+first. A profile supplies its spares as the targets, and never its own hosts. Without targets, the drill runs at once on
+one isolated server on this machine.
 
 Every other drill puts a cluster under load, causes a failure, and recovers from it. It then reports whether
 acknowledged writes were lost or duplicated, how long the recovery and the election took, and whether every check passed.
@@ -69,6 +70,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
 10 if an objective such as the RTO was missed, and 11 if the drill could not run.`;
   static override examples = [
     'restore --repo s3://backups/vault --host spare-1,spare-2,spare-3 --check ./works.sh -o 2027-q1',
+    'restore --profile prod # Take the repository, the spares, the checks and the objectives from a profile',
     'quorum-loss-3 --host stage-1,stage-2,stage-3 # Preview a drill on your staging cluster',
     'quorum-loss-3 --engine etcd -o results # Run it now, on temporary servers on this machine',
     'drills/quorum-loss.yaml --seed 4711 -o results',
@@ -169,7 +171,7 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
         'Name spares with --host, --statefulset or --container, or name none to use a server on this machine',
       );
     const { answerRestoreDrill } = await import('../../cli/practice/restore-drill.ts');
-    const targets = namesHosts(flags) || flags.profile !== undefined ? await openHosts(flags) : null;
+    const targets = await openSpares(flags);
     // Production has pods of the same names, so the next command must not depend on the current context.
     const { statefulset, context } = targets?.names ?? {};
     const pinned = flags.statefulset === undefined ? flags : { ...flags, statefulset, context };

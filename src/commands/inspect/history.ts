@@ -2,7 +2,7 @@ import { Flags } from '@oclif/core';
 import { keyRepoFlags, readOptions, selectionFlags, sourceArg, sourceFlags } from '../../cli/data/flags.ts';
 import { historyLines, type HistoryRow, keyText, redactObject } from '../../cli/data/key-screens.ts';
 import { openFromFlags } from '../../cli/data/key-sources.ts';
-import { countFlag, givenFlags } from '../../cli/flags/common.ts';
+import { countFlag, givenFlags, profileFlag } from '../../cli/flags/common.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { findingLines, head } from '../../cli/render/screen.ts';
@@ -41,6 +41,7 @@ show their result. Values are hidden unless you add --redact none.`;
     tail: countFlag(1, 'Show only the last n changes'),
     ...keyRepoFlags,
     ...sourceFlags,
+    profile: profileFlag,
   };
 
   protected async execute(): Promise<Answer<HistoryData>> {

@@ -10,7 +10,7 @@ import {
 } from '../../cli/data/flags.ts';
 import { type KeysData, keysLines, keyText, redactObject } from '../../cli/data/key-screens.ts';
 import { openFromFlags } from '../../cli/data/key-sources.ts';
-import { countFlag, givenFlags, textFlag } from '../../cli/flags/common.ts';
+import { countFlag, givenFlags, profileFlag, textFlag } from '../../cli/flags/common.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeBytes } from '../../cli/frame/escape.ts';
@@ -56,6 +56,7 @@ exits 3 if the key does not exist.`;
     before: beforeFlag,
     ...keyRepoFlags,
     binary: binariesFlag,
+    profile: profileFlag,
     ...sourceFlags,
   };
 

@@ -89,7 +89,7 @@ before the command ends.`;
     await encryptTo(flags.recipient ?? []);
     return withCluster(flags, async (opened) => {
       const target = await openTarget(opened.cluster, this.progress);
-      refuseCopyFlags(flags, target);
+      refuseCopyFlags(this.fromProfile.has('recipient') ? { ...flags, recipient: undefined } : flags, target);
       const given = givenFlags(KvRestore.flags, { ...flags, execute: false, confirm: undefined });
       const preview = command('kv restore', [], { ...given, override: overrides });
       return flags.undo === undefined

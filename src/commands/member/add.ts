@@ -14,12 +14,14 @@ The command returns when the member is healthy and has every entry committed so 
 member first, start it with the printed settings, and then run member wait.
 
 With --host, name the hosts of the members and of the new server, which must be installed and configured. The command
-then moves any old data on the new host aside, changes the settings, starts the server, waits and promotes it.
+then moves any old data on the new host aside, changes the settings, starts the server, waits and promotes it. With a
+profile, name only the new host. The command then prints the new line for the profile.
 
 Exits 0 if it is already a member, and 8 if it was added but did not catch up in time. Refusals (exit 4): id-reused,
 name-in-use, address-in-use, not-empty, too-many-learners, change-pending.`;
   static override examples = [
     'etcd-4 --host etcd-1,etcd-2,etcd-3,etcd-4',
+    'etcd-4 --profile prod',
     'etcd-4 https://etcd-4:2380 --endpoint https://etcd-1:2379 --execute # Add a server that you start yourself',
     'n4 --lab ./lab --execute',
   ];

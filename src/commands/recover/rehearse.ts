@@ -13,7 +13,7 @@ import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { command, commandText, withFlags } from '../../engine/model/command.ts';
 import { planCommand } from '../../engine/operations/install/plan/commands.ts';
-import { textFlag } from '../../cli/flags/common.ts';
+import { profileFlag, textFlag } from '../../cli/flags/common.ts';
 import { isOnHost, sourceOnHost } from '../../engine/operations/install/plan/source-place.ts';
 import { isSnapshotPath } from '../../engine/operations/snapshot/find.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
@@ -39,6 +39,7 @@ offline checks passed but no server is available to run the copy, or it stayed s
     data: textFlag('<[host:]dir>', 'Data directory of the source, if it differs from the one in the plan'),
     ...caseFlags,
     ...rehearsalFlags,
+    profile: profileFlag,
   };
 
   protected async execute(): Promise<Answer<RehearsalReport>> {

@@ -3,6 +3,8 @@ import path from 'node:path';
 import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
+import { meansRunOnHosts, openRun } from '../../cli/recover/undo-run.ts';
+import { hostFlags } from '../../cli/cluster/live-flags.ts';
 import { escapeControl, escapeJson } from '../../cli/frame/escape.ts';
 import { reportFormat, type ReportFormat } from '../../cli/flags/report-format.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -26,7 +28,7 @@ import { verdictTone } from '../../engine/report/words.ts';
 import { renderMarkdown } from '../../engine/report/markdown.ts';
 import { planCommand, type PlanName, undoCommand } from '../../engine/operations/install/plan/commands.ts';
 import { type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
-import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
+import { choiceFlag, outputFlag, profileFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
 import { checkRunJournal } from '../../engine/workflows/recover/run/run-case.ts';
@@ -54,6 +56,8 @@ The HTML report is a single printable file without scripts.`;
     format: choiceFlag(FORMATS, 'Format (default: from the file name, else md)'),
     output: outputFlag('<[host:]file>', 'File to create (default: stdout)'),
     ...caseFlags,
+    ...hostFlags,
+    profile: profileFlag,
   };
 
   protected async execute(): Promise<Answer<RecoverReport>> {
@@ -63,7 +67,9 @@ The HTML report is a single printable file without scripts.`;
     const findings = (flags.case === undefined ? caseDirectories() : [flags.case]).flatMap(checkRunJournal);
     // Stdout may hold the report itself.
     for (const { message } of findings) showWarning(message);
-    const { page, next } = await this.readPage(args.plan, flags.case);
+    const run = args.plan === undefined && (await meansRunOnHosts(flags)) ? await openRun(flags) : null;
+    await run?.opened?.close();
+    const { page, next } = await this.readPage(args.plan, run?.journal.caseDir ?? flags.case);
     const text = renderPage(page, format);
     const lines = (): string[] => text.trimEnd().split('\n');
     if (flags.output === undefined || flags.output === '-') {

@@ -1,5 +1,6 @@
 import fs from 'node:fs';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
+import { ListedServers, profileLines } from '../../cli/cluster/profile-line.ts';
 import { repoRestoreFlags } from '../../cli/data/flags.ts';
 import { parseTime } from '../../cli/flags/time.ts';
 import { readEdgeRows, replayLines } from '../../cli/data/replay.ts';
@@ -31,6 +32,7 @@ import { answerUnproven } from '../../cli/recover/source-check.ts';
 import type { Style } from '../../cli/render/style.ts';
 import { NoRoomForCopyError } from '../../engine/workflows/recover/run/given-up.ts';
 import { OtherTargetError } from '../../engine/workflows/recover/run/rewind.ts';
+import { UnreadRepositoryError } from '../../engine/workflows/recover/run/unfetched-backup.ts';
 import { RunProgress } from '../../cli/recover/run-progress.ts';
 import { runLines, standingLines } from '../../cli/render/run.ts';
 import { EXIT, InspectorError, OvertakenError, OtherPasswordError, UsageError } from '../../engine/errors.ts';
@@ -64,6 +66,9 @@ log.
 A restore also replays the log after the snapshot, from the hosts that still have one and from the repository of --repo.
 An etcd log is applied by the etcd of this machine, or else by that of a host. The logs of hosts that --replace names are
 left out. Restored data has the users and tokens of the backup, so your credentials are checked against it first.
+
+The repository of a profile is fetched only if its listing shows more than the hosts hold. If it cannot be read, the
+run refuses, and --no-repo goes on without it.
 
 With --repo and either --before or --until, it rewinds the cluster, ignoring the hosts' data, and discards every later
 write. A cluster that serves is rewound only if --replace names every host.
@@ -115,6 +120,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
     'repair-values': choices.toggle('etcd: put back the true values of the keys that the run has found damaged'),
     case: textFlag('<dir>', 'Case directory, for copies, journal and report (default: ./case-<first host>)'),
     ...repoRestoreFlags,
+    'no-repo': flagsIn('REPOSITORY').toggle('Do without the repository of the profile', { exclusive: ['repo'] }),
     ...pointFlags,
     ...changeFlags,
     ...clusterFlags,
@@ -173,6 +179,11 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
       const pinned = flags.statefulset === undefined ? flags : { ...flags, statefulset, context };
       return await this.carryOut(prepared, pinned, isGuided);
     } catch (error) {
+      if (error instanceof UnreadRepositoryError) {
+        const given = this.commandAsGiven(flags);
+        const next = [withFlags(given, { repo: undefined, identity: undefined, 'no-repo': true })];
+        throw withPartialResult(error, { data: null, next });
+      }
       if (error instanceof OtherTargetError) {
         const next = [withTarget(this.commandAsGiven(flags), error.target), ...error.next];
         throw withPartialResult(error, { data: null, next });
@@ -201,6 +212,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
       snapshot,
       snapshotPlace: remote === null ? undefined : flags.snapshot,
       repo: flags.repo,
+      isRepoOptional: this.fromProfile.has('repo') && !asksForBackup(flags),
       identity: flags.identity,
       timeline: flags.timeline,
       beforeMs: flags.before === undefined ? undefined : parseTime(flags.before),
@@ -267,6 +279,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
         screen,
       };
 
+    const listed = await ListedServers.of(flags);
     if (hasWork) this.changing(again, () => prepared.soFar());
     this.steps.begin(preview);
     const executed = await prepared.execute().catch((error: unknown) => {
@@ -279,11 +292,14 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
     if (report.sourceCheck !== undefined)
       return answerUnproven(report, report.sourceCheck, { shown, again }, this.globals.override);
     const isDone = report.state === 'done';
+    const members = report.hosts.flatMap(({ host, action }) => (action === 'missing' ? [] : host));
+    const isWhole = isDone && hasWork && members.length === report.voters.healthy;
+    const profile = isWhole ? (listed?.afterRecovery(members) ?? null) : null;
     return {
-      data: report,
+      data: { ...report, ...(profile && { profile }) },
       exits: isDone ? [] : [EXIT.partial],
       next: isDone ? [] : [...removal, withPresentVoters(hasWork ? again : shown, report)],
-      screen: (style) => runLines(report, style),
+      screen: (style) => [...runLines(report, style), ...(profile === null ? [] : profileLines(profile, style))],
     };
   }
 
@@ -337,6 +353,10 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
       'unseal-command': hiddenCommand(flags['unseal-command']),
     });
   }
+}
+
+function asksForBackup({ before, until, timeline, ...flags }: RunFlags): boolean {
+  return (before ?? until ?? timeline) !== undefined || flags['reset-password'] === true;
 }
 
 /** @throws {UsageError} If the flags about a backup do not fit together. */

@@ -8,7 +8,7 @@ import { statusLines } from '../../cli/render/apply.ts';
 import { executeFlags } from '../../cli/frame/change-command.ts';
 import { withChanges } from '../../cli/cluster/changes.ts';
 import { hostFlags, namesHosts } from '../../cli/cluster/live-flags.ts';
-import { openRun } from '../../cli/recover/undo-run.ts';
+import { meansRunOnHosts, openRun } from '../../cli/recover/undo-run.ts';
 import { findOtherChanges, type OtherChanges } from '../../engine/operations/change/notices.ts';
 import { readRecords } from '../../engine/operations/change/records.ts';
 import { placesBeside } from '../../engine/sites/record-places.ts';
@@ -31,7 +31,7 @@ import { findWorkArea } from '../../engine/operations/install/work-area.ts';
 import { readResult, VERIFICATION_FILE } from '../../engine/operations/install/case/case-results.ts';
 import { planCommand, undoCommand } from '../../engine/operations/install/plan/commands.ts';
 import { withFlags } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags/common.ts';
+import { profileFlag, textFlag } from '../../cli/flags/common.ts';
 import { isOnHost } from '../../engine/operations/install/plan/source-place.ts';
 import type { RecoveryPlan } from '../../engine/model/plan.ts';
 import { storedValueLines } from '../../cli/render/run.ts';
@@ -57,12 +57,14 @@ what the case directory has recorded. If you name the hosts, it shows their last
     data: textFlag('<[host:]dir>', 'Data directory, if it differs from the one in the plan'),
     ...caseFlags,
     ...hostFlags,
+    profile: profileFlag,
   };
 
   /** With hosts, the run is the one that is recorded there, which anybody may have begun. */
   protected override async execute(): Promise<Answer<RecoveryStatus>> {
     const { args, flags } = await this.parse(RecoverStatus);
-    const run = namesHosts(flags) ? await openRun(flags) : null;
+    const isOfPlan = (args.plan ?? flags.data) !== undefined && !namesHosts(flags);
+    const run = !isOfPlan && (await meansRunOnHosts(flags)) ? await openRun(flags) : null;
     if (run === null) return super.execute();
     const look = async (): Promise<OtherChanges> => {
       const found = await run.findServers();

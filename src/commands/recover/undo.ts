@@ -22,7 +22,7 @@ import { findCase } from '../../engine/operations/install/case/case-files.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/operations/install/plan/commands.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
-import { textFlag } from '../../cli/flags/common.ts';
+import { profileFlag, textFlag } from '../../cli/flags/common.ts';
 import { hostFlags } from '../../cli/cluster/live-flags.ts';
 import { openRun, undoRunAnswer } from '../../cli/recover/undo-run.ts';
 import type { RunUndoReport } from '../../engine/workflows/recover/run/undo.ts';
@@ -68,6 +68,7 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
     ),
     ...caseFlags,
     ...hostFlags,
+    profile: profileFlag,
     ...changeFlags,
   };
 

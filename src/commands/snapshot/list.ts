@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { givenFlags, placeArg, walDirFlag } from '../../cli/flags/common.ts';
+import { givenFlags, placeArg, profileFlag, walDirFlag } from '../../cli/flags/common.ts';
 import { hostErrors, withRights } from '../../cli/flags/places.ts';
 import { HostError } from '../../engine/sites/host.ts';
 import type { ReadOptions } from '../../engine/model/reading.ts';
@@ -42,7 +42,13 @@ With --repo, it shows the ranges of time that a backup repository can restore. T
   static override commonFlags = ['repo', 'json'];
   static override strict = false;
   static override args = { place: placeArg() };
-  static override flags = { 'wal-dir': walDirFlag, repo: repoFlag, ...recordedAgeFlags, ...encryptionFlags };
+  static override flags = {
+    'wal-dir': walDirFlag,
+    repo: repoFlag,
+    profile: profileFlag,
+    ...recordedAgeFlags,
+    ...encryptionFlags,
+  };
 
   protected async execute(): Promise<Answer<SnapshotListData | RepositoryData>> {
     const { argv, flags } = await this.parse(SnapshotList);

@@ -1,5 +1,5 @@
 import { readRetention, repoFlag, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
-import { givenFlags } from '../../cli/flags/common.ts';
+import { givenFlags, profileFlag } from '../../cli/flags/common.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, type Executed } from '../../cli/frame/change-command.ts';
 import { capitals, findingLines, head, paragraphs, table } from '../../cli/render/screen.ts';
@@ -39,6 +39,7 @@ Without --execute, this command only previews the change.`;
   static override commonFlags = ['repo', 'keep', 'keep-within', 'execute'];
   static override flags = {
     repo: repoFlag,
+    profile: profileFlag,
     ...retentionFlags,
     execute: changeFlags.execute,
   };

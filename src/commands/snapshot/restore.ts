@@ -19,7 +19,7 @@ import { recordedAgeFlags } from '../../cli/flags/snapshot-age.ts';
 import { encryptionFlags, keysFrom } from '../../cli/flags/encryption.ts';
 import { DOUBTS } from '../../engine/operations/replay/proof.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
-import { countFlag, givenFlags, textFlag, textsFlag } from '../../cli/flags/common.ts';
+import { countFlag, givenFlags, profileFlag, textFlag, textsFlag } from '../../cli/flags/common.ts';
 import { command, type Command, withFlags } from '../../engine/model/command.ts';
 import {
   replayFlag,
@@ -84,6 +84,7 @@ hosts.`;
     ...targetFlags,
     ...serverFlags,
     ...repoRestoreFlags,
+    profile: profileFlag,
     ...sourceFlags,
     execute: changeFlags.execute,
   };

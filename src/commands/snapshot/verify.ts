@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { durationFlag, givenFlags, snapshotArg, textFlag } from '../../cli/flags/common.ts';
+import { durationFlag, givenFlags, profileFlag, snapshotArg, textFlag } from '../../cli/flags/common.ts';
 import { unreadLines, verifyScreen } from '../../cli/render/snapshots.ts';
 import { UNCONFIRMED } from '../../engine/disk/snapshots/check-list.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
@@ -61,6 +61,7 @@ encryption key is missing, if no majority confirmed it, or if only the time of i
       summary: 'Also decode every record. Nothing is restored: use snapshot rehearse for that',
     }),
     ...repoReadFlags,
+    profile: profileFlag,
     ...encryptionFlags,
   };
 

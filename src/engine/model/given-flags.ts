@@ -11,10 +11,15 @@ interface Suggested {
   readonly flags: Flags;
 }
 
+/** Returns the flags of a command, with `--profile` in place of the values that it takes from there. */
+export type Shortening = (suggested: Suggested) => Flags;
+
 /** What the operator has typed. */
 export interface Given extends Suggested {
   /** Whether a command has a flag of this name and form. */
   readonly takes: (id: string, flag: string) => boolean;
+  /** Set if a profile is in use. */
+  readonly shorten?: Shortening | undefined;
 }
 
 /** A sentence may merely mention a command, or a file may store it. One after `Next` is typed as it stands. */
@@ -49,8 +54,17 @@ const REACHES_SERVER = /^(?:upgrade |recover (?:apply|bootstrap|verify|rehearse)
 /** These read the cluster from the plan that is their argument, or from their case. */
 const WITH_STORED_CLUSTER = /^(?:upgrade|runbook|recover (?!run|verify))/;
 
+/** With hosts or a profile, these look for the record of `recover run`, which other recoveries do not have. */
+const ABOUT_RUN = /^recover (?:run|status|undo|report)$/;
+
 /** Returns the flags of the command, followed by those that it keeps of the given ones. */
 export function keepGiven(suggested: Suggested, given: Given, place: Place): Flags {
+  const flags = addGiven(suggested, given, place);
+  const isShortened = given.shorten !== undefined && given.takes(suggested.id, 'profile');
+  return withoutSecrets(isShortened ? given.shorten({ ...suggested, flags }) : flags, given);
+}
+
+function addGiven(suggested: Suggested, given: Given, place: Place): Flags {
   const draft = new Draft(suggested, given);
   const { id, flags } = draft;
   // A StatefulSet is all of the cluster, whereas the hosts that were named may be only a part.
@@ -63,8 +77,7 @@ export function keepGiven(suggested: Suggested, given: Given, place: Place): Fla
     Object.assign(flags, { host: undefined, statefulset: given.flags['statefulset'] });
   const isComplete = place === 'next' || draft.has(...CLUSTER, 'repo');
   // A drill breaks or overwrites what it is pointed at, so it gets nothing that was meant for another command.
-  if (!isComplete || draft.has('help', 'log') || (id === 'drill run' && given.id !== id))
-    return withoutSecrets(flags, given);
+  if (!isComplete || draft.has('help', 'log') || (id === 'drill run' && given.id !== id)) return flags;
   if (place === 'next') keepCluster(draft);
   keepAccess(draft, place);
   keepBackup(draft);
@@ -72,7 +85,7 @@ export function keepGiven(suggested: Suggested, given: Given, place: Place): Fla
     draft.keep(...OF_THIS_MACHINE);
     if (draft.hasArgs && suggested.args.every((arg) => given.args.includes(arg))) draft.keep('wal-dir');
   }
-  return withoutSecrets(flags, given);
+  return flags;
 }
 
 class Draft {
@@ -106,7 +119,10 @@ function keepCluster(draft: Draft): void {
   const isStored = WITH_STORED_CLUSTER.test(id) && (draft.hasArgs || draft.has('case', 'data'));
   const isLocal = id === 'doctor host' && draft.hasArgs;
   if (draft.has(...CLUSTER, 'from') || isStored || isLocal || given.id === 'drill run') return;
-  draft.keep(...HOSTS, 'lab', 'profile');
+  const isOfOtherRecovery = id !== 'recover run' && ABOUT_RUN.test(id) && !ABOUT_RUN.test(given.id);
+  if (id !== 'recover report' || !isOfOtherRecovery) draft.keep(...HOSTS, 'lab');
+  // A command that reaches no cluster has no use for a profile once it has a file.
+  if (!isOfOtherRecovery && (given.takes(id, 'host') || !draft.hasArgs)) draft.keep('profile');
   if (id !== 'recover run' || !draft.has(...HOSTS)) draft.keep('endpoint');
   if (!namesHosts(given.flags) && given.takes(given.id, 'lab') && given.takes(id, 'lab')) draft.keep('from');
 }
@@ -128,6 +144,7 @@ function keepAccess(draft: Draft, place: Place): void {
 function keepBackup(draft: Draft): void {
   const { id, flags, given } = draft;
   if (!draft.hasArgs && !draft.has(...OTHER_SOURCES)) draft.keep('repo');
+  if (!draft.has('repo', 'snapshot')) draft.keep('no-repo');
   if (draft.has('repo') && flags['repo'] === given.flags['repo']) {
     draft.keep('identity');
     // The recipient of a journal is not that of a repository.

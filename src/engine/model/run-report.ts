@@ -2,6 +2,7 @@ import type { BlockedVoter } from './block.ts';
 import type { CheckLine } from './check-line.ts';
 import type { InstallerProcedure } from './cluster-installer.ts';
 import type { DraftedEdit } from './forecast.ts';
+import type { ProfileLine } from './profile-line.ts';
 import type { Salvage } from './salvage.ts';
 import type { SourceCheck } from './source-check.ts';
 import type { StateAsOf } from './state-as-of.ts';
@@ -135,6 +136,8 @@ export interface RunReport {
   readonly state: 'preview' | 'done' | 'partial' | 'undone';
   /** Whether this command has changed anything. It is set with `--execute`. */
   readonly changed?: boolean;
+  /** Set if the cluster is now on other hosts than its profile names. */
+  readonly profile?: ProfileLine;
   readonly situation: Situation;
   /** The reason for the situation, as one sentence. */
   readonly summary: string;

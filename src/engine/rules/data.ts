@@ -109,6 +109,10 @@ export const REPOSITORY = {
       remedy: 'Mount the volume, or put the backups back.',
       overrideNote: 'if they were removed on purpose',
     },
+    'repository-unreadable': {
+      cause: '`recover run` cannot read the repository of its profile, which may hold writes that the hosts lack.',
+      remedy: 'Make the repository readable. To recover from the hosts alone, add `--no-repo`.',
+    },
     'partial-backup': {
       cause: "The cluster holds data that no backup contains, such as keys of etcd's v2 API.",
       remedy: 'Move that data to the v3 store, and remove it from the v2 store.',

@@ -33,7 +33,7 @@ describe('profiles', () => {
     assert.deepEqual([endpoint, cacert], [['https://10.0.0.11:2379'], path.join(home, 'raft-inspector/ca.crt')]);
   });
 
-  it('give way to the environment, and both to what is typed', async () => {
+  it('come before the environment, and give way to what is typed', async () => {
     write('profiles: { prod: { endpoint: "127.0.0.1:1", cluster-kind: consul } }');
     const endpoints = async (flags: object, more: object = {}): Promise<readonly string[]> => {
       const opened = await openCluster({ profile: 'prod', ...flags }, { env: { ...env, ...more } });
@@ -41,7 +41,8 @@ describe('profiles', () => {
       return opened.endpoints;
     };
     assert.deepEqual(await endpoints({}), ['127.0.0.1:1']);
-    assert.deepEqual(await endpoints({}, { CONSUL_HTTP_ADDR: '127.0.0.1:2' }), ['127.0.0.1:2']);
+    assert.deepEqual(await endpoints({}, { CONSUL_HTTP_ADDR: '127.0.0.1:2' }), ['127.0.0.1:1']);
+    assert.deepEqual(await endpoints({}, { RAFT_INSPECTOR_ENDPOINTS: '127.0.0.1:2' }), ['127.0.0.1:1']);
     assert.deepEqual(await endpoints({ endpoint: ['127.0.0.1:3'] }, { CONSUL_HTTP_ADDR: '127.0.0.1:2' }), [
       '127.0.0.1:3',
     ]);

@@ -151,7 +151,7 @@ export class Deliberation {
     return this.disagreement(
       `the snapshot ${snapshot.path} shares no server with the data on ${showList(names(holders))}, ` +
         'so it seems to be of another cluster',
-      `Check the file and the host names, or leave out ${flag}. Only if the file is right and every member has ` +
+      `Check the file and the host names, or ${flag === 'profile' ? 'add --no-repo' : `leave out ${flag}`}. Only if the file is right and every member has ` +
         'been replaced since it was taken, give up the data of the hosts with --replace',
     );
   }

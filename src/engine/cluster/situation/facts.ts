@@ -98,7 +98,7 @@ export const NO_RUN: RunFacts = { caseDir: '', rebuild: null, oldVoters: null, r
 
 export interface BackupFacts {
   readonly snapshot: SnapshotFileReport;
-  readonly flag: '--snapshot' | '--repo';
+  readonly flag: '--snapshot' | '--repo' | 'profile';
   /** Set if the operator has named a point to go back to. It completes "its state ". */
   readonly point?: string | undefined;
   /** The members of all clusters that the repository holds, or that were restored from those. */

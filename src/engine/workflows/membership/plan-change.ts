@@ -73,6 +73,8 @@ export interface PlannedChange {
   readonly retiring: Retiring | null;
 }
 
+export class UnknownJoinerError extends UsageError {}
+
 /** @throws {InspectorError} The first obstacle. */
 export async function planChange(
   opened: ConnectedCluster,
@@ -178,7 +180,7 @@ async function findHostChange(
   if (change !== null || (!namesHosts && joining.address !== undefined)) return change;
   const unusable = hosts.unusable.find(({ host }) => host.name === joining.id);
   if (unusable !== undefined) throw unusable.error;
-  throw new UsageError(
+  throw new UnknownJoinerError(
     `${joining.id} is not the name of a usable host, nor of the server on one`,
     'Add the host of the new member to --host. Its server must be installed and configured there',
   );

@@ -50,6 +50,8 @@ export interface UpgradeRequest extends FoundUpgrade, Standing {
 export interface RestartOptions extends Pick<UpgradeRun, 'progress'> {
   readonly extent: Pick<UpgradeRun, 'oneStep' | 'mostMembers' | 'skipsRehearsal'>;
   readonly unsealCommand: string | undefined;
+  /** That of the profile, which a run that restarts no service ignores. */
+  readonly usualUnsealCommand?: string | undefined;
   readonly restartMs: number | undefined;
   readonly settleMs: number | undefined;
 }
@@ -114,7 +116,12 @@ async function openMeans({ plan, opened }: UpgradeRequest, options: RestartOptio
   const identifying = MemberHosts.identify(plan, named);
   if (!usesServices) return { ...means, hosts: (await unlessFailed(identifying)) ?? undefined };
   const hosts = await identifying;
-  const starting = { access: named.access, unsealCommand, timeoutMs: restartMs, progress };
+  const starting = {
+    access: named.access,
+    unsealCommand: unsealCommand ?? options.usualUnsealCommand,
+    timeoutMs: restartMs,
+    progress,
+  };
   return { ...means, hosts, services: serviceRestarts(plan, hosts, starting) };
 }
 

@@ -21,19 +21,26 @@ import type { HostsPick } from './ranking.ts';
 import { describeAmount } from '../../../cluster/situation/judge.ts';
 import { withNames } from '../../../sites/paths/remote-files.ts';
 import { isRewind } from './target.ts';
+import { orRefuse } from './unfetched-backup.ts';
 import type { RunBackup, RunOptions } from './options.ts';
 
 const DAMAGED = 'repository-damaged';
 
 export async function openBackup(options: RunOptions): Promise<RunBackup> {
   if (options.drill !== undefined) return options.drill.backup;
-  const { snapshot: file, repo, identity, timeline, beforeMs, until, overrides = [] } = options;
+  const { snapshot: file, repo, overrides = [] } = options;
   refuseRepositoryWithLog(file);
   if (file !== undefined) {
     const names = new Map(options.snapshotPlace === undefined ? [] : [[file, options.snapshotPlace]]);
     return { snapshot: await withNames(names, () => verifyForRestore({ file, overrides, ...readOptions(options) })) };
   }
   if (repo === undefined) return { snapshot: null };
+  const opening = openRepositoryBackup(repo, options);
+  return options.isRepoOptional === true ? orRefuse(opening, options.isRepoUnfetched !== true) : opening;
+}
+
+async function openRepositoryBackup(repo: string, options: RunOptions): Promise<RunBackup> {
+  const { identity, timeline, beforeMs, until, overrides = [] } = options;
   const { openRepository } = await import('../../repository/open.ts');
   const { fetchBackup } = await import('../../repository/fetch.ts');
   const { watchFeed } = await import('../../repository/feed.ts');
@@ -42,8 +49,14 @@ export async function openBackup(options: RunOptions): Promise<RunBackup> {
   const { refuseRewound } = await import('../../repository/rewound.ts');
   const wanted = { identity, timeline, beforeMs, until, ...readOptions(options) };
   const store = await openRepository(repo);
+  const listDescents = async () => (await unlessFailed(readDescents(store)))?.descents ?? [];
+  if (options.isRepoUnfetched === true) {
+    const { readExistingCatalog } = await import('../../repository/catalog.ts');
+    const [catalog, descents, feed] = await Promise.all([readExistingCatalog(store), listDescents(), watchFeed(store)]);
+    return { snapshot: null, catalog, kin: traceDescents(catalog, descents).members, feed };
+  }
   const fetched = await fetchBackup(store, wanted);
-  const { descents = [] } = (await unlessFailed(readDescents(store))) ?? {};
+  const descents = await listDescents();
   return {
     snapshot: requireChecksum(fetched.snapshot.report, overrides),
     fetched,

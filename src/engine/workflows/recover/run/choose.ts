@@ -308,13 +308,13 @@ class Gatherer extends ClusterAnswers<HostServer> implements Answering {
   /** Puts the hosts, disks and replay in the place of their names. */
   bind(decision: Decision): Pick<Chosen, 'course' | 'pick'> {
     const hosts = decision.hosts.map((each) => ({ ...each, host: { ...this.host(each.host), move: each.move } }));
-    const { snapshot, feed, fetched } = this.sources;
+    const { snapshot, feed, fetched, catalog } = this.sources;
     return {
       course: {
         ...decision,
         hosts,
         replay: decision.situation === 'restore' ? this.replays.get(decision.rival) : undefined,
-        backup: { snapshot, feed, ...(fetched && { fetched }) },
+        backup: { snapshot, feed, ...(fetched && { fetched }), ...(catalog && { catalog }) },
       },
       pick: this.pickFor(decision),
     };

@@ -56,7 +56,7 @@ function chooseCopy(host: SurveyedHost, runCase: RunCase, options: RunOptions): 
   // The data of an installer is never changed, so it needs no backup here.
   if (options.dataOnHosts !== true && host.server.owner === undefined) return 'mirror';
   // A backup is compared with the database, and the log may be replayed on it.
-  const hasBackup = options.snapshot !== undefined || options.repo !== undefined;
+  const hasBackup = options.snapshot !== undefined || (options.repo !== undefined && options.isRepoUnfetched !== true);
   return hasBackup || options.salvage === true || hasFailedOnData(host, runCase, options)
     ? 'whole'
     : 'whole-if-damaged';

@@ -56,7 +56,7 @@ function describeBackup({ snapshot, fetched, kin, options }: Sources): BackupFac
   const name = SNAPSHOT_FORMATS.get(snapshot.format)?.product ?? null;
   return {
     snapshot,
-    flag: fetched === undefined ? '--snapshot' : '--repo',
+    flag: fetched === undefined ? '--snapshot' : options.isRepoOptional === true ? 'profile' : '--repo',
     point: describePoint(targetOf(options)) ?? undefined,
     ...(kin && { kin }),
     shippedTo: fetched?.shipped.commitFloor ?? 0,

@@ -54,7 +54,7 @@ export async function gatherRevisions(
     ...ranked.flatMap(revisionsOfDisk),
     ...further.flat(),
     ...[backup?.snapshot?.state?.revision].filter((revision) => revision != null),
-    ...(backup?.fetched === undefined ? [] : listStoredRevisions(backup.fetched.origin.catalog)),
+    ...[backup?.fetched?.origin.catalog ?? backup?.catalog ?? []].flat().flatMap(listStoredRevisions),
   ];
 }
 

@@ -12,12 +12,15 @@ import type { StartOptions } from '../../../operations/restart/start-server.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { WatchedFeed } from '../../repository/feed.ts';
 import type { FetchedBackup } from '../../repository/fetch.ts';
+import type { Catalog } from '../../repository/history/types.ts';
 import type { ObjectStore } from '../../repository/object-store.ts';
 
 /** What `--snapshot` or `--repo` names. */
 export interface RunBackup {
   readonly snapshot: SnapshotFileReport | null;
   readonly fetched?: FetchedBackup;
+  /** The listing of a repository from which nothing was fetched. */
+  readonly catalog?: Catalog;
   /** The members of all clusters that the repository holds, or that were restored from those. */
   readonly kin?: readonly string[];
   /** Set if its newest state was wanted, and would undo a rewind. */
@@ -44,6 +47,10 @@ export interface RunOptions {
   readonly snapshotPlace?: string | undefined;
   /** A backup repository that takes the place of `snapshot`, and the file with its private key. */
   readonly repo?: string | undefined;
+  /** Set if `repo` is that of a profile. It is then fetched only if its listing shows more than the hosts hold. */
+  readonly isRepoOptional?: boolean | undefined;
+  /** Set by `prepareRun` while that has not been seen. */
+  readonly isRepoUnfetched?: boolean;
   readonly identity?: string | undefined;
   readonly timeline?: number | undefined;
   /** The point in the repository that the cluster goes back to, whatever the hosts hold. */

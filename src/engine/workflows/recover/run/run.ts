@@ -45,6 +45,7 @@ import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
 import { onReachable, type Survey, type SurveyedHost, surveyHosts } from './survey.ts';
 import { isRewind, targetOf } from './target.ts';
+import { continuesRestore, mayChangeCourse } from './unfetched-backup.ts';
 
 /** How long a host may take to say whether its server runs, after a step has failed. */
 const OBSERVE_MS = 8000;
@@ -85,6 +86,19 @@ interface Assessment extends Chosen {
  * @throws {HostError} If a host answers and cannot be used.
  */
 export async function prepareRun(options: RunOptions): Promise<PreparedRun> {
+  const replacesAll = options.hosts.every(({ name }) => options.replace?.includes(name));
+  if (options.isRepoOptional !== true || replacesAll) return prepareWith(options);
+  return prepareWith({ ...options, isRepoUnfetched: true }).catch((error: unknown) => {
+    if (!(error instanceof BackupNeeded)) throw error;
+    // The disks are read again, because only whole copies can be compared with a backup.
+    return prepareWith(options);
+  });
+}
+
+/** Ends a preparation that was begun without the backup. */
+class BackupNeeded extends Error {}
+
+async function prepareWith(options: RunOptions): Promise<PreparedRun> {
   const run = new Run(options);
   try {
     return await run.prepare();
@@ -104,6 +118,7 @@ class Run {
   private leftDrill = NO_DRILL;
   /** The notice of a rewind that this run does not carry out. Its last screen repeats it. */
   private leftRewind: string[] = [];
+  private isPrepared = false;
   private isBegun = false;
   private serversNow: RunReport['serversNow'];
   private readonly startedAt = new Date().toISOString();
@@ -119,6 +134,7 @@ class Run {
     this.backup = await openBackup(this.options);
     const isFinal = isConfirmed || within !== undefined;
     const first = await this.assess(isFinal ? await this.lockReachable() : []);
+    this.isPrepared = true;
     const hasWork = this.hasWork(first.course);
     const isRebuild = first.course.source !== null;
     const begun = this.runCase.journal.rebuild;
@@ -265,12 +281,16 @@ class Run {
     }
     refuseOtherTarget(this.runCase.journal, options);
     refuseOtherSnapshot(this.runCase.journal, backup.snapshot, options.repo);
-    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
     const { journal } = this.runCase;
+    const mayFetch = options.isRepoUnfetched === true && !this.isPrepared;
+    if (mayFetch && continuesRestore(journal, options.repo)) throw new BackupNeeded();
+    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
     const isLeft = wasFinishedByOthers(journal, chosen.course)
       ? this.closeCase()
       : this.leaveCase(whyClusterIsAnother(journal, chosen.course));
-    return isLeft ? this.choose(survey) : chosen;
+    if (isLeft) return this.choose(survey);
+    if (mayFetch && journal.rebuild === null && mayChangeCourse(backup, chosen)) throw new BackupNeeded();
+    return chosen;
   }
 
   private closeCase(): true {
