@@ -45,8 +45,6 @@ export function readYaml<Schema extends z.ZodType>(text: string, schema: Schema,
 }
 
 export interface YamlDocument {
-  /** What stands at this path, unchecked. */
-  readonly valueAt: (path: Path) => unknown;
   /** Checks the part at this path, as `readYaml` does with the whole. A mistake elsewhere does not matter. */
   readonly read: <Schema extends z.ZodType>(schema: Schema, part?: Path) => z.output<Schema>;
 }
@@ -75,7 +73,7 @@ export function openYaml(text: string, file: YamlFile): YamlDocument {
       ]);
     }
   };
-  return { valueAt: (path) => valueAt(document, path), read };
+  return { read };
 }
 
 /** Returns the document twice: with every value as text, and with the types that YAML sees. */

@@ -7,6 +7,7 @@ import { orElse } from '../../system/or-else.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import { pathExists } from '../../system/permission.ts';
 import { ANY_PROFILES, PROFILE, PROFILE_HINT, type WrittenProfile } from './schema.ts';
+import { parseSections } from './sections.ts';
 
 const MAX_CONFIG_BYTES = 1024 * 1024;
 
@@ -82,14 +83,26 @@ export function readConfigText(file: string): string {
 async function openConfig(env: NodeJS.ProcessEnv): Promise<Map<string, () => Profile>> {
   const file = configFile(env);
   const { openYaml } = await import('../../system/read-yaml.ts');
-  // Quotes are checked for each profile, and not for the whole.
-  const document = openYaml(readConfigText(file), { name: file, hint: PROFILE_HINT, prose: ['profiles'] });
-  return new Map(
-    Object.keys(document.read(ANY_PROFILES).profiles ?? {}).map((name) => [
-      name,
-      () => withPaths(document.read(PROFILE, ['profiles', name]), path.resolve(path.dirname(file)), env),
-    ]),
-  );
+  const open = (text: string): Map<string, () => Profile> => {
+    // Quotes are checked for each profile, and not for the whole.
+    const document = openYaml(text, { name: file, hint: PROFILE_HINT, prose: ['profiles'] });
+    const read = (name: string) => withPaths(document.read(PROFILE, ['profiles', name]), path.dirname(file), env);
+    return new Map(Object.keys(document.read(ANY_PROFILES).profiles ?? {}).map((name) => [name, () => read(name)]));
+  };
+  const text = readConfigText(file);
+  try {
+    return open(text);
+  } catch (error) {
+    const sections = error instanceof UsageError ? parseSections(text, open) : null;
+    if (sections === null) throw error;
+    const read = (name: string): Profile => {
+      const section = sections.get(name);
+      const profile = section instanceof Map ? section.get(name)?.() : undefined;
+      if (profile === undefined) throw section instanceof UsageError ? section : error;
+      return profile;
+    };
+    return new Map([...sections.keys()].map((name) => [name, () => read(name)]));
+  }
 }
 
 function withPaths(written: WrittenProfile, directory: string, env: NodeJS.ProcessEnv): Profile {
