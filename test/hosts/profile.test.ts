@@ -53,6 +53,7 @@ profiles:
     spares: [${host(5)}]
     rto: 10m
     rpo: 1h
+    snapshot-every: 24h
     rehearse-every: 7d
     keep: 1
 END`,
@@ -112,13 +113,23 @@ END`,
       await type(`mv ${HOME}/key.txt key.txt`);
       const { text } = await change('recover run');
       assert.doesNotMatch(text, /Put this line/);
+      assert.match(text, /The backup is not used/);
       assert.equal((await bed().readAll(2))['third'], 'kept');
       for (const verb of ['status', 'report', 'undo'])
         await type(`mkdir ${verb} && cd ${verb} && raft-inspector recover ${verb} --profile prod`);
     });
 
-    it('restores the backup onto other hosts when no disk is left', async () => {
+    it('restores the backup if it holds more than the survivor', async () => {
       await type(`mv key.txt ${HOME}/key.txt`);
+      await bed().stopService(1);
+      await bed().put('fourth', 'kept', 2);
+      await tool('snapshot save');
+      for (const n of [2, 4]) await bed().wipe(n);
+      await change('recover run');
+      assert.equal((await bed().readAll(1))['fourth'], 'kept');
+    });
+
+    it('restores the backup onto other hosts when no disk is left', async () => {
       await tool('snapshot save');
       for (const n of [1, 2, 3, 4]) await bed().wipe(n);
       await type(`mv ${HOME}/key.txt key.txt`);

@@ -13,7 +13,7 @@ import { caseDirectory } from '../../engine/operations/install/case/case-directo
 import type { Answer } from '../frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../frame/change-command.ts';
 import { liveFlags, type LiveFlagValues, type OpenedCluster, withCluster } from './live-command.ts';
-import { ListedServers, profileLines } from './profile-line.ts';
+import { ListedServers, withProfileLine } from './profile-line.ts';
 import type { ProfileLine } from '../../engine/model/profile-line.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { writeError } from '../frame/output.ts';
@@ -248,20 +248,9 @@ function buildAnswer(
   // On hosts, the step that waits for a server also prepares and starts it.
   const hasActed = onHosts === null ? hasChanged(plan, steps) : steps.some(({ status }) => status === 'done');
   const changed = hasActed || retired !== undefined;
-  const hosts = { joined: onHosts?.server.host.name, left: (retiring?.server ?? onHosts?.leaving)?.host.name };
-  const movesMembers = plan.members.some(({ sign }) => sign === '+' || sign === '-') || onHosts !== null;
-  const profile = state !== 'preview' && movesMembers ? (listed?.afterChange(plan, hosts) ?? null) : null;
-  return {
-    data: {
-      state,
-      changed,
-      ...shown,
-      steps,
-      settings,
-      journal,
-      ...hostData(onHosts, retired),
-      ...(profile && { profile }),
-    },
+  const profile = findProfileLine({ plan, onHosts, retiring, listed }, state);
+  const answer: Answer<MembershipChangeReport> = {
+    data: { state, changed, ...shown, steps, settings, journal, ...hostData(onHosts, retired) },
     findings,
     findingsDecide: state !== 'partial',
     exits: state === 'partial' ? [EXIT.partial] : [],
@@ -275,8 +264,8 @@ function buildAnswer(
       }
       if (retiring !== null) yield* retiringLines(retiring, retired, style);
       else if (!opened.isLab && onHosts?.isInPlace !== true) yield* retireAdviceLines(plan, product, style);
-      if (profile !== null) yield* profileLines(profile, style);
-      else if (
+      if (
+        profile === null &&
         state === 'done' &&
         !opened.isLab &&
         onHosts?.isInPlace !== true &&
@@ -286,6 +275,17 @@ function buildAnswer(
       if (start !== null && !hasStarted) yield* startAdviceLines(start, product, style);
     },
   };
+  return withProfileLine(answer, profile);
+}
+
+function findProfileLine(
+  { plan, onHosts, retiring, listed }: Pick<Planned, 'plan' | 'onHosts' | 'retiring' | 'listed'>,
+  state: ChangeState,
+): ProfileLine | null {
+  const movesMembers = plan.members.some(({ sign }) => sign === '+' || sign === '-') || onHosts !== null;
+  if (listed === null || !movesMembers || state === 'preview' || state === 'partial') return null;
+  const hosts = { joined: onHosts?.server.host.name, left: (retiring?.server ?? onHosts?.leaving)?.host.name };
+  return listed.afterChange(plan, hosts);
 }
 
 function hostData(onHosts: MemberChangeOnHosts | null, retired: Retired | undefined) {

@@ -1,5 +1,6 @@
 // No command rewrites a profile. One that changes where the members are prints the line that the profile needs.
 import type { ProfileLine } from '../../engine/model/profile-line.ts';
+import type { RunReport } from '../../engine/model/run-report.ts';
 import type { MembershipPlan } from '../../engine/operations/members/plan.ts';
 import { parseHost } from '../../engine/system/route.ts';
 import {
@@ -12,6 +13,7 @@ import {
 } from '../../engine/workflows/profiles/places.ts';
 import { configFile, type Profile } from '../../engine/workflows/profiles/profile.ts';
 import { isMeant } from '../../engine/workflows/profiles/supply.ts';
+import type { Answer } from '../frame/base-command.ts';
 import { escapeControl } from '../frame/escape.ts';
 import { hang } from '../render/screen.ts';
 import type { Lines, Style } from '../render/style.ts';
@@ -80,6 +82,8 @@ export class ListedServers {
       return this.lineFor(changeEndpoints(this.listed, machines) ?? []);
     }
     const known = this.typed.reduce(withHost, this.listed);
+    // Hosts that have none in common with the profile may be another cluster, for which it only lends the credentials.
+    if (this.typed.length > 1 && known.length === this.typed.length + this.listed.length) return null;
     const words = hosts.left === undefined ? [leaving?.name, machineOf(leaving)] : [hosts.left];
     const gone = known.find((target) => words.includes(nameOfTarget(target)));
     // A line that is only a guess would be pasted all the same.
@@ -89,8 +93,10 @@ export class ListedServers {
     return this.lineFor(hosts.joined === undefined ? rest : withHost(rest, hosts.joined));
   }
 
-  /** @param hosts The names of the hosts of all members. */
-  afterRecovery(hosts: readonly string[]): ProfileLine | null {
+  /** A run that has changed nothing may have been given only some of the hosts. */
+  afterRecovery({ state, changed, hosts: rows, voters }: RunReport): ProfileLine | null {
+    const hosts = rows.flatMap(({ host, action }) => (action === 'missing' ? [] : host));
+    if (state !== 'done' || changed !== true || hosts.length !== voters.healthy) return null;
     const named = this.typed.length > 0 ? this.typed : this.listed;
     const members = named.filter((target) => hosts.includes(nameOfTarget(target)));
     return members.length === hosts.length ? this.lineFor(members) : null;
@@ -102,7 +108,16 @@ export class ListedServers {
   }
 }
 
-export function* profileLines({ name, file, line }: ProfileLine, style: Style): Lines {
+export function withProfileLine<T extends { readonly profile?: ProfileLine }>(
+  answer: Answer<T>,
+  profile: ProfileLine | null | undefined,
+): Answer<T> {
+  if (profile == null) return answer;
+  const screen = (style: Style) => [...answer.screen(style), ...profileLines(profile, style)];
+  return { ...answer, data: { ...answer.data, profile }, screen };
+}
+
+function* profileLines({ name, file, line }: ProfileLine, style: Style): Lines {
   const text = `Put this line into the profile ${name} in ${file}, and into its copies, such as the shipper's:`;
   yield* hang(style, '  ', escapeControl(text));
   yield `    ${escapeControl(line)}`;

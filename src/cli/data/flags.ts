@@ -149,5 +149,5 @@ export function requireFileOrRepo(hasFile: boolean, { repo }: { repo?: string | 
   if (hasFile === (repo === undefined)) return;
   throw hasFile
     ? new UsageError('a path and --repo cannot be combined', 'Give one of them')
-    : new UsageError('no snapshot given', 'Name a path, or a repository with --repo');
+    : new UsageError('no snapshot given', 'Name a path, or a repository with --repo or with the key repo of a profile');
 }

@@ -219,17 +219,13 @@ export abstract class BaseCommand<T> extends OclifCommand {
   >(options?: Interfaces.Input<F, B, A>, argv?: string[]): Promise<Interfaces.ParserOutput<F, B, A>> {
     const words = withoutMisplacedSecrets(argv ?? this.argv);
     const input = withoutStdin(options ?? (this.ctor as unknown as Interfaces.Input<F, B, A>));
-    const mayHaveProfile = takesProfile(input.flags) && namesProfile(words);
-    const rules = mayHaveProfile ? withOptionalRepo(input) : input;
-    const parsed = await super.parse<F, B, A>(rules, words).catch(async (error: unknown) => {
+    const parsed = await super.parse<F, B, A>(withOptionalRepo(input, words), words).catch(async (error: unknown) => {
       const rejected = findRejected(error);
       if (rejected === null) throw error;
       const { explainRejected } = await import('../hints/explain.ts');
       throw explainRejected(this.thisRun.command as CommandId, words, rejected, this.config.commands) ?? error;
     });
-    const profile = mayHaveProfile ? await this.takeProfile(parsed, input.flags) : null;
-    Object.assign(parsed.flags, profile?.values);
-    this.fromProfile = new Set(Object.keys(profile?.values ?? {}));
+    const profile = await this.takeProfile(parsed, input.flags, words);
     const flags = parsed.flags as unknown as Partial<Globals> & { 'log-file'?: string; 'time-limit'?: number };
     this.globals = { ...this.globals, ...flags };
     this.connection = noteGivenFlags(this.thisRun.command, parsed, this.config.commands, profile);
@@ -256,16 +252,22 @@ export abstract class BaseCommand<T> extends OclifCommand {
     return parsed;
   }
 
+  /** Adds the values of the profile to the parsed flags. */
   private async takeProfile(
     { argv: args, flags }: { argv: unknown[]; flags: Record<string, unknown> },
-    declared: object = {},
-  ): Promise<TakenProfile> {
+    declared: object | undefined,
+    words: readonly string[],
+  ): Promise<TakenProfile | null> {
+    if (!hasProfile(declared, words)) return null;
     const name = (flags['profile'] ?? process.env[PROFILE_VARIABLE] ?? '') as string;
     if (name === '') throw new UsageError('--profile needs the name of a profile', 'Give one, or leave the flag out');
     // The programs that this command starts must not get another profile.
     if (process.env[PROFILE_VARIABLE] !== name) delete process.env[PROFILE_VARIABLE];
     const { takeProfile } = await import('./take-profile.ts');
-    return takeProfile(name, { id: this.thisRun.command, args, flags: { ...flags } }, declared as never);
+    const taken = await takeProfile(name, { id: this.thisRun.command, args, flags: { ...flags } }, declared as never);
+    Object.assign(flags, taken.values);
+    this.fromProfile = new Set(Object.keys(taken.values));
+    return taken;
   }
 
   /** Reached only by errors outside `run`, such as a hook's. */
@@ -336,18 +338,15 @@ function withoutStdin<Input extends { args?: object; flags?: object; baseFlags?:
 const PROFILE_VARIABLE = 'RAFT_INSPECTOR_PROFILE';
 
 /** A command that takes several profiles reads them itself. */
-function takesProfile(flags: object = {}): boolean {
-  return 'profile' in flags && (flags.profile as { multiple?: boolean }).multiple !== true;
-}
-
-function namesProfile(words: readonly string[]): boolean {
-  return (
-    Boolean(process.env[PROFILE_VARIABLE]) || wordsBeforeData(words).some((word) => /^--profile(?:=|$)/.test(word))
-  );
+function hasProfile(declared: { profile?: { multiple?: boolean } } | undefined, words: readonly string[]): boolean {
+  if (declared?.profile === undefined || declared.profile.multiple === true) return false;
+  const isTyped = wordsBeforeData(words).some((word) => /^--profile(?:=|$)/.test(word));
+  return isTyped || Boolean(process.env[PROFILE_VARIABLE]);
 }
 
 /** The repository that a flag depends on may come from the profile, which is read afterwards. */
-function withOptionalRepo<Input extends { flags?: object }>(input: Input): Input {
+function withOptionalRepo<Input extends { flags?: object }>(input: Input, words: readonly string[]): Input {
+  if (!hasProfile(input.flags, words)) return input;
   const flags = Object.entries(input.flags ?? {}) as [string, { dependsOn?: string[] }][];
   const relaxed = flags.map(([name, flag]) => [
     name,

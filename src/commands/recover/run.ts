@@ -1,6 +1,6 @@
 import fs from 'node:fs';
 import { liveFlags } from '../../cli/cluster/live-flags.ts';
-import { ListedServers, profileLines } from '../../cli/cluster/profile-line.ts';
+import { ListedServers, withProfileLine } from '../../cli/cluster/profile-line.ts';
 import { repoRestoreFlags } from '../../cli/data/flags.ts';
 import { parseTime } from '../../cli/flags/time.ts';
 import { readEdgeRows, replayLines } from '../../cli/data/replay.ts';
@@ -292,15 +292,13 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
     if (report.sourceCheck !== undefined)
       return answerUnproven(report, report.sourceCheck, { shown, again }, this.globals.override);
     const isDone = report.state === 'done';
-    const members = report.hosts.flatMap(({ host, action }) => (action === 'missing' ? [] : host));
-    const isWhole = isDone && hasWork && members.length === report.voters.healthy;
-    const profile = isWhole ? (listed?.afterRecovery(members) ?? null) : null;
-    return {
-      data: { ...report, ...(profile && { profile }) },
+    const answer: Answer<RunReport> = {
+      data: report,
       exits: isDone ? [] : [EXIT.partial],
       next: isDone ? [] : [...removal, withPresentVoters(hasWork ? again : shown, report)],
-      screen: (style) => [...runLines(report, style), ...(profile === null ? [] : profileLines(profile, style))],
+      screen: (style) => runLines(report, style),
     };
+    return withProfileLine(answer, listed?.afterRecovery(report));
   }
 
   /** A time is only a guess at the mistake, so a rewind shows the entries on both sides of it. */

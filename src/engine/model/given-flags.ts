@@ -118,13 +118,20 @@ function keepCluster(draft: Draft): void {
   const { id, given } = draft;
   const isStored = WITH_STORED_CLUSTER.test(id) && (draft.hasArgs || draft.has('case', 'data'));
   const isLocal = id === 'doctor host' && draft.hasArgs;
+  // A case names the hosts, but holds no credentials.
+  if (/^recover (?:status|undo)$/.test(id) && draft.has('case') && ABOUT_RUN.test(given.id)) draft.keep('profile');
   if (draft.has(...CLUSTER, 'from') || isStored || isLocal || given.id === 'drill run') return;
+  keepServers(draft);
+  if (id !== 'recover run' || !draft.has(...HOSTS)) draft.keep('endpoint');
+  if (!namesHosts(given.flags) && given.takes(given.id, 'lab') && given.takes(id, 'lab')) draft.keep('from');
+}
+
+function keepServers(draft: Draft): void {
+  const { id, given } = draft;
   const isOfOtherRecovery = id !== 'recover run' && ABOUT_RUN.test(id) && !ABOUT_RUN.test(given.id);
   if (id !== 'recover report' || !isOfOtherRecovery) draft.keep(...HOSTS, 'lab');
   // A command that reaches no cluster has no use for a profile once it has a file.
   if (!isOfOtherRecovery && (given.takes(id, 'host') || !draft.hasArgs)) draft.keep('profile');
-  if (id !== 'recover run' || !draft.has(...HOSTS)) draft.keep('endpoint');
-  if (!namesHosts(given.flags) && given.takes(given.id, 'lab') && given.takes(id, 'lab')) draft.keep('from');
 }
 
 function keepAccess(draft: Draft, place: Place): void {

@@ -299,7 +299,8 @@ function compareBackup(
   if (isFurther)
     return notes.disagreement(
       `the snapshot is further on than the cluster that serves on ${showList(names(inCluster))}`,
-      `To replace that cluster by the snapshot, add --replace ${names(notes.hosts).join(',')}`,
+      `To replace that cluster by the snapshot, add --replace ${names(notes.hosts).join(',')}` +
+        (backup.flag === 'profile' ? '. To keep it, add --no-repo' : ''),
     );
   if (isStranger) notes.risks.push('The snapshot is not used. It shares no server with the cluster that serves.');
   else notes.noteUnusedSnapshot('the cluster serves');

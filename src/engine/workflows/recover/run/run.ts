@@ -45,7 +45,7 @@ import { describeRun } from './shared-case.ts';
 import { Steps } from './steps.ts';
 import { onReachable, type Survey, type SurveyedHost, surveyHosts } from './survey.ts';
 import { isRewind, targetOf } from './target.ts';
-import { continuesRestore, mayChangeCourse } from './unfetched-backup.ts';
+import { continuesRestore, describeUnfetched, mayChangeCourse } from './unfetched-backup.ts';
 
 /** How long a host may take to say whether its server runs, after a step has failed. */
 const OBSERVE_MS = 8000;
@@ -220,7 +220,12 @@ class Run {
       ...describeOldRun(journal, new Date()),
     ];
     const recordedRevisions = listRecordedRevisions(survey.hosts, journal, this.records);
-    const risks = [...notices, ...decided.risks, ...forecast.warnings];
+    const risks = [
+      ...notices,
+      ...(journal.rebuild === null ? describeUnfetched(this.backup, decided) : []),
+      ...decided.risks,
+      ...forecast.warnings,
+    ];
     const course = {
       ...decided,
       recordedRevisions,
@@ -289,7 +294,8 @@ class Run {
       ? this.closeCase()
       : this.leaveCase(whyClusterIsAnother(journal, chosen.course));
     if (isLeft) return this.choose(survey);
-    if (mayFetch && journal.rebuild === null && mayChangeCourse(backup, chosen)) throw new BackupNeeded();
+    if (mayFetch && journal.rebuild === null && mayChangeCourse(backup, chosen.course, chosen.pick))
+      throw new BackupNeeded();
     return chosen;
   }
 

@@ -3,9 +3,10 @@ import { endsAfter } from '../../../cluster/pick/backups.ts';
 import { serversOn } from '../../../cluster/situation/judge.ts';
 import { provenCluster } from '../../../cluster/view.ts';
 import { InspectorError, RefusedError } from '../../../errors.ts';
-import type { Chosen } from './choose.ts';
+import type { Course } from './course.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunBackup } from './options.ts';
+import type { HostsPick } from './ranking.ts';
 
 export class UnreadRepositoryError extends RefusedError {
   /** @param isNeeded Set if its listing shows that it may hold more than the hosts. */
@@ -47,8 +48,15 @@ export function continuesRestore(journal: RunJournal, repo: string | undefined):
   return isRestore && journal.sinceRebuild('rebuilt').length === 0;
 }
 
+/** Tells an operator who is about to accept a loss that the backup has been considered. */
+export function describeUnfetched({ catalog }: RunBackup, { situation, source, ranked }: Course): string[] {
+  const end = catalog?.timelines[0]?.end.index;
+  if (end === undefined || situation !== 'recover' || ranked === null) return [];
+  return [`The backup is not used, because it ends at entry ${end}, and ${source} holds at least as much.`];
+}
+
 /** Whether the course that was chosen without the backup could be another one with it. In doubt, it could. */
-export function mayChangeCourse({ catalog, kin = [] }: RunBackup, { course, pick }: Chosen): boolean {
+export function mayChangeCourse({ catalog, kin = [] }: RunBackup, course: Course, pick: HostsPick | null): boolean {
   const [newest] = catalog?.timelines ?? [];
   if (newest === undefined) return true;
   const revision = newest.backups[0]?.record.revision ?? null;
