@@ -1,7 +1,7 @@
 // Gathers the facts about each profile for `status`. They are filled in as they arrive, so that a late cluster still has a row.
 import { InspectorError, UnreachableError } from '../../engine/errors.ts';
 import { resultOrError } from '../../engine/live/failures.ts';
-import { showDuration } from '../../engine/model/measure-words.ts';
+import { parseDuration, showDuration } from '../../engine/model/measure-words.ts';
 import { findChangesAndDrills } from '../../engine/operations/change/connected-cluster.ts';
 import { sleep } from '../../engine/system/wait.ts';
 import type { BackupFacts, StatusFacts } from '../../engine/workflows/doctor/cluster-status.ts';
@@ -54,7 +54,7 @@ function gatherStatus({ name, profile, error }: NamedProfile, limitMs: number, s
   if (profile === null)
     return { facts: { profile: name, product: null, failure: error, backup: null }, done: Promise.resolve() };
   const late = new UnreachableError(`no answer within ${showDuration(limitMs)}`, 'Give a longer --timeout');
-  const { repo, 'cluster-kind': product = null } = profile;
+  const { repo, rpo, 'cluster-kind': product = null } = profile;
   const facts: StatusFacts = { profile: name, product, failure: late, backup: repo === undefined ? null : late };
   let tell: (cluster?: ExaminedCluster | Promise<ExaminedCluster>) => void = () => {};
   const told = new Promise<ExaminedCluster | undefined>((resolve) => (tell = resolve));
@@ -84,7 +84,7 @@ function gatherStatus({ name, profile, error }: NamedProfile, limitMs: number, s
     if (end instanceof InspectorError) facts.failure = end;
     tell();
   });
-  const reading = repo && resultOrError(readBackup(repo, cluster)).then((backup) => (facts.backup = backup));
+  const reading = repo && resultOrError(readBackup(repo, rpo, cluster)).then((backup) => (facts.backup = backup));
   return { facts, done: Promise.all([looking, reading]) };
 }
 
@@ -93,14 +93,20 @@ async function sight(cluster: ExaminedCluster, { reached }: OpenedCluster): Prom
   return { ...cluster, sighting: await askAboutOmission({ kind: cluster.kind, reached }) };
 }
 
-async function readBackup(repo: string, cluster: Promise<ExaminedCluster | undefined>): Promise<BackupFacts> {
+async function readBackup(
+  repo: string,
+  rpo: string | undefined,
+  cluster: Promise<ExaminedCluster | undefined>,
+): Promise<BackupFacts> {
   const [{ judgeBackups, openBackups }, { readDrillDuty }] = await Promise.all([
     import('../data/protection.ts'),
     import('../../engine/workflows/repository/attempts/drill-duty.ts'),
   ]);
   const { store, catalog } = await openBackups(repo);
   const [{ protection, present, product }, drill] = await Promise.all([
-    cluster.then((examined) => judgeBackups({ store, catalog }, undefined, examined)),
+    cluster.then((examined) =>
+      judgeBackups({ store, catalog }, rpo === undefined ? rpo : parseDuration(rpo), examined),
+    ),
     catalog.backups.length === 0 ? null : readDrillDuty(store, catalog),
   ]);
   const failed = protection.checks.filter(({ ok }) => ok === false);

@@ -147,19 +147,25 @@ function listWarnings(facts: StatusFacts): Problem[] {
   const { profile, backup, changes, investigation } = facts;
   const isWarning = (check: DoctorCheck): boolean => checkStatus(check) === 'warning';
   const ofBackup = isKnown(backup) ? backup.checks.filter(isWarning) : [];
+  // The margin has its column.
+  const ofCluster = listChecks(facts).filter((check) => isWarning(check) && check.name !== 'margin');
   const rehearse = command('snapshot rehearse', [], { profile });
   return [
     ...(changes?.findings ?? []).map(({ message }) => ({ cause: null, text: message, next: changes?.next[0] })),
     ...(investigation?.hosts ?? []).flatMap(({ host, checks }) =>
       checks.filter(({ ok }) => ok === false).map(({ detail }) => ({ cause: null, text: `${host}: ${detail}` })),
     ),
-    ...ofCheck(listChecks(facts).find(isWarning), false),
+    ...ofCheck(
+      ofCluster.find(({ name }) => name.endsWith('certificates')),
+      false,
+    ),
     // A rehearsal is all that a backup without any proof lacks. Doctor explains the rest.
     ...ofBackup.map(({ name, brief, detail }) => ({
       cause: null,
       text: brief ?? detail,
       next: name === 'restore' && isKnown(backup) && backup.provenAt === null ? rehearse : undefined,
     })),
+    ...ofCheck(ofCluster[0], false),
   ];
 }
 

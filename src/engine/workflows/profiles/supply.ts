@@ -66,7 +66,8 @@ function runDrill(call: Call): Draft {
 
 /** `upgrade` is missing, because only its plan shows whether it restarts services, and whose they are. */
 const RULES: Partial<Record<CommandId, (call: Call) => Draft>> = {
-  doctor: ({ has, take }) => (has('log') ? {} : take('repo')),
+  doctor: ({ has, take, profile, isOwnRepo }) =>
+    has('log') ? {} : { ...take('repo'), 'max-age': isOwnRepo && profile.repo !== undefined ? profile.rpo : undefined },
   'drill history': ({ take }) => take('repo'),
   // A file is named with a dot or a slash, but a directory may look like the id of a run.
   'drill report': ({ arg, has, take }) => (has('profile') && !/[./]/.test(String(arg)) ? take('repo') : {}),

@@ -178,10 +178,13 @@ function checkLoss(
     return wrong('backup', 'nothing proves up to which time the backup is complete', `Check the clocks. ${start}`);
   const loss = `a disaster now would lose the writes since ${describeTime(completeMs, nowMs)}`;
   if (nowMs - completeMs > maxAgeMs)
-    return wrong(
-      'backup',
-      `${loss}, which is more than --max-age`,
-      (shipper ?? waiting) == null ? CHECK_THE_JOB : READ_THE_LOG,
+    return inBrief(
+      `a disaster would lose more than the limit of ${showDuration(maxAgeMs)}`,
+      wrong(
+        'backup',
+        `${loss}, which is more than the limit of ${showDuration(maxAgeMs)}`,
+        (shipper ?? waiting) == null ? CHECK_THE_JOB : READ_THE_LOG,
+      ),
     );
   if (shipper !== null) {
     if (nowMs - completeMs > BEHIND_MS + (shipper.intervalMs ?? 0))
