@@ -66,6 +66,19 @@ describe('the values of the Helm chart', function () {
     );
   });
 
+  it('takes daily to yearly retention, also alone, and refuses what is no count or is misspelt', () => {
+    const { args, notes } = render('keepWithin=null,keepMonthly=12,keepYearly=3');
+    assert.deepEqual(
+      args.filter((word) => word.startsWith('--keep')),
+      ['--keep-monthly=12', '--keep-yearly=3'],
+    );
+    assert.match(notes, /Retention: +12 monthly snapshots and 3 yearly snapshots\. The pod removes/);
+    for (const value of ['0', '-1', '12mo', 'true'])
+      assert.match(runHelm([`keepMonthly=${value}`]).stderr, /has to be a number of snapshots/, value);
+    for (const name of ['keep-monthly', 'keepMontly', 'keepweekly', 'keepYears', 'monthly'])
+      assert.match(runHelm([`${name}=12`]).stderr, /keepMonthly or keepYearly instead/, name);
+  });
+
   it('refuses a retention with a bare m, or without a unit', () => {
     assert.match(runHelm(['keepWithin=6m']).stderr, /6mo for months, or 6min for minutes/);
     assert.match(runHelm(['keepWithin=1y6M2d']).stderr, /1y6mo2d for months/);

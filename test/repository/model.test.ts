@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { STORE_KINDS } from './model/memory-store.ts';
 import { FIRST_SEEDS, PLANTED_FAULTS, PLANTED_NEGLECT } from './model/planted.ts';
 import { runSimulated } from './model/run-simulated.ts';
 
@@ -49,5 +50,18 @@ describe('a backup repository, over simulated months with damage and lost object
       const { failures } = await runSimulated(4, 9, edits, 'months');
       console.log(`      ${failures[0]?.slice(0, 150)}`);
       assert.equal(failures.length, 1);
+    });
+});
+
+describe('a backup repository, over three simulated years with monthly retention', function () {
+  this.timeout(600_000);
+
+  for (const [at, kind] of STORE_KINDS.entries())
+    it(`keeps every promised point and stops growing in a ${kind}`, async () => {
+      const seed = at || STORE_KINDS.length;
+      const { failures, counts } = await runSimulated(seed, seed, [], 'years');
+      console.log(`      ${JSON.stringify(counts)}`);
+      assert.deepEqual(failures, []);
+      for (const name of ['promised points restored', 'gaps explained']) assert.ok(counts[name]! > 300, name);
     });
 });

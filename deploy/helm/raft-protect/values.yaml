@@ -18,8 +18,13 @@ noEncryption: false
 
 # By default, 24h beside a log, and 1h where no log can be read. There, it is how much a disaster can lose.
 snapshotEvery: ''
-# Required. The pod removes the backups that are older than this, such as 7d, 2w, 6mo or 1y. With '', it removes none.
+# Required. The pod removes the backups that are older than this, such as 7d, 2w, 6mo or 1y. With '' and none of the next four, it removes none.
 keepWithin:
+# Also keeps the last snapshot of so many days, weeks, months and years of UTC. One of these can replace keepWithin.
+keepDaily:
+keepWeekly:
+keepMonthly:
+keepYearly:
 # A rehearsal needs the server's program in the image, and the private age key in identitySecret.
 rehearseEvery: ''
 # Shell commands that each rehearsal runs against the restored copy. Their programs have to be in the image.

@@ -52,6 +52,10 @@ export const retentionFlags = {
       return text;
     },
   }),
+  'keep-daily': countFlag(1, 'Number of days (UTC) whose last snapshot stays, without its log'),
+  'keep-weekly': countFlag(1, 'Number of weeks, from Monday, whose last snapshot stays'),
+  'keep-monthly': countFlag(1, 'Number of months whose last snapshot stays'),
+  'keep-yearly': countFlag(1, 'Number of years whose last snapshot stays'),
   'remove-unexplained': Flags.boolean({
     summary:
       'Also remove objects that were reported as unexplained, unless they are newer than the newest intact backup',
@@ -61,8 +65,15 @@ export const retentionFlags = {
 /** Returns undefined if nothing is to be pruned. */
 export function readRetention(flags: Values<typeof retentionFlags>): Retention | undefined {
   const { keep, 'keep-within': period, 'remove-unexplained': removesUnexplained = false } = flags;
-  if ((keep ?? period) === undefined) return undefined;
-  return { keep, keepWithinMs: period === undefined ? undefined : parsePeriod(period), removesUnexplained };
+  const calendar = {
+    keepDaily: flags['keep-daily'],
+    keepWeekly: flags['keep-weekly'],
+    keepMonthly: flags['keep-monthly'],
+    keepYearly: flags['keep-yearly'],
+  };
+  if ([keep, period, ...Object.values(calendar)].every((value) => value === undefined)) return undefined;
+  const keepWithinMs = period === undefined ? undefined : parsePeriod(period);
+  return { keep, keepWithinMs, ...calendar, removesUnexplained };
 }
 
 export const serverFlags = {

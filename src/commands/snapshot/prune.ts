@@ -15,6 +15,10 @@ type PruneData = Omit<PruneReport, 'findings'> & { state: 'preview' | 'done'; re
 const REASONS: Readonly<Record<KeepReason, string>> = {
   count: 'keep (--keep)',
   age: 'keep (--keep-within)',
+  daily: 'keep (--keep-daily)',
+  weekly: 'keep (--keep-weekly)',
+  monthly: 'keep (--keep-monthly)',
+  yearly: 'keep (--keep-yearly)',
   'newest-restore': 'keep: the newest restore needs it',
   shipper: 'keep: the running shipper continues it',
   damaged: 'keep: damaged, and not counted',
@@ -23,20 +27,24 @@ const REASONS: Readonly<Record<KeepReason, string>> = {
 
 export default class SnapshotPrune extends ChangeCommand<Executed<PruneData>> {
   static override summary = 'Remove old backups from a repository';
-  static override description = `Removes the snapshots that neither --keep nor --keep-within keeps, and the log that
+  static override description = `Removes the snapshots that no --keep flag keeps, and the log that
 only they need. It never removes anything that is needed to restore the newest intact backup. A snapshot counts for
 --keep only if its checksum is correct. It keeps whatever it cannot explain, such as a log without its snapshot, and
 reports that as a finding. It needs no private key, and can run beside snapshot follow.
+
+--keep and --keep-within keep snapshots with their log. --keep-daily, --keep-weekly, --keep-monthly and --keep-yearly
+keep the last intact snapshot of each of the last periods that have one, as in restic, and no log. Days are those of UTC.
+With one of these four, the records of drills and rehearsals go too, once they are older than 400 days and than every snapshot.
 
 A period has the units min, h, d, w, mo (31 days) and y (366 days). A bare m is refused, because it is ambiguous.
 
 Without --execute, this command only previews the change.`;
   static override examples = [
     '--repo s3://backups/etcd --keep 3',
-    '--repo /backups/etcd --keep 3 --keep-within 7d --execute',
+    '--repo /backups/etcd --keep-within 7d --keep-monthly 12 --execute',
   ];
   static override usage = 'snapshot prune --repo <repository> [flags]';
-  static override commonFlags = ['repo', 'keep', 'keep-within', 'execute'];
+  static override commonFlags = ['repo', 'keep', 'keep-within', 'keep-daily', 'keep-monthly', 'execute'];
   static override flags = {
     repo: repoFlag,
     ...retentionFlags,
@@ -49,7 +57,10 @@ Without --execute, this command only previews the change.`;
     const repo = requireRepo(flags);
     const retention = readRetention(flags);
     if (retention === undefined)
-      throw new UsageError('you did not say what to keep', 'Add --keep <n> or --keep-within <period>');
+      throw new UsageError(
+        'you did not say what to keep',
+        'Add --keep <n> or --keep-within <period>, or a flag such as --keep-monthly <n>',
+      );
     const again = command('snapshot prune', [], { repo, ...givenFlags(retentionFlags, flags), execute: true });
     if (act) this.changing(again);
     const options = { ...retention, act, progress: this.progress };

@@ -1,6 +1,7 @@
 import { type Counts, runSequence } from './judge.ts';
 import { runMonths } from './months.ts';
 import { SimulatedWorld } from './simulated.ts';
+import { runYears } from './years.ts';
 
 export interface Campaign {
   sequences: number;
@@ -12,6 +13,7 @@ const KINDS = {
   sequences: (seed: number, counts: Counts, log?: (line: string) => void) =>
     runSequence(seed, new SimulatedWorld(seed), counts, log),
   months: runMonths,
+  years: runYears,
 };
 
 export type CampaignKind = keyof typeof KINDS;

@@ -5,6 +5,7 @@
 {{- $known = concat $known (list "tlsSecret" "caSecret" "bucketCaSecret" "identitySecret" "httpsProxy" "httpProxy" "noProxy") }}
 {{- $known = concat $known (list "extraArgs" "serviceAccountAnnotations" "podAnnotations" "podLabels" "podSecurityContext") }}
 {{- $known = concat $known (list "resources" "nodeSelector" "tolerations") }}
+{{- $known = concat $known (list "keepDaily" "keepWeekly" "keepMonthly" "keepYearly") }}
 {{- $unknown := list }}
 {{- range $name, $value := .Values }}
 {{- if not (or (has $name $known) (kindIs "invalid" $value)) }}{{ $unknown = append $unknown $name }}{{ end }}
@@ -21,7 +22,10 @@
 {{- if or (regexMatch "^re?[cs].{0,3}p.{0,4}[nt]s?$|recipient" $plain) (regexMatch "\"age1[a-z0-9]" $value) }}
 {{- fail (printf "The chart has no value %s, so it would not encrypt to that key. Set recipient instead. %s" $name $removal) }}
 {{- end }}
-{{- if regexMatch "^ke+p+(w.*|.*thin|for|last|days|daily)?$|within|reten[ts]ion|^retain" $plain }}
+{{- if regexMatch "^ke+p+(da[iy]?l|we+k|mon|ye?a|annual|hour)|^(dai|week|month|year)ly" $plain }}
+{{- fail (printf "The chart has no value %s, so it would not keep what you meant. Set keepDaily, keepWeekly, keepMonthly or keepYearly instead. %s" $name $removal) }}
+{{- end }}
+{{- if regexMatch "^ke+p+(w.*|.*thin|for|last|days)?$|within|reten[ts]ion|^retain" $plain }}
 {{- fail (printf "The chart has no value %s, so it would not keep what you meant. Set keepWithin instead. %s" $name $removal) }}
 {{- end }}
 {{- end }}
@@ -31,7 +35,8 @@
 {{- define "raft-protect.requireDecisions" }}
 {{- $v := .Values }}
 {{- $extra := join " " $v.extraArgs }}
-{{- if and (kindIs "invalid" $v.keepWithin) (not (regexMatch "--keep(-within)?[= ]" $extra)) }}
+{{- $calendar := include "raft-protect.calendar" . | fromJson }}
+{{- if and (kindIs "invalid" $v.keepWithin) (not $calendar) (not (regexMatch "--keep(-[a-z]+)?[= ]" $extra)) }}
 {{- fail "Say how long backups are kept: add --set keepWithin=30d or another period, or --set keepWithin= to remove none." }}
 {{- end }}
 {{- range $period := prepend (regexFindAll "--keep-within[= ][^ ]+" $extra -1) (toString (default "" $v.keepWithin)) }}
@@ -56,6 +61,19 @@
 {{- if and (hasPrefix "s3://" $v.repo) (not $isDecided) }}
 {{- fail "Whoever can read the bucket could read the backups. Set recipient to a public age key, or add --set noEncryption=true." }}
 {{- end }}
+{{- end }}
+
+{{- /* The flags for the values from keepDaily to keepYearly that are set, as JSON. */}}
+{{- define "raft-protect.calendar" }}
+{{- $flags := dict }}
+{{- range $name := list "keepDaily" "keepWeekly" "keepMonthly" "keepYearly" }}
+{{- $count := toString (get $.Values $name) }}
+{{- if regexMatch "^[1-9][0-9]*$" $count }}{{ $flags = set $flags (kebabcase $name) $count }}
+{{- else if not (has $count (list "" "<nil>")) }}
+{{- fail (printf "%s is %s, and has to be a number of snapshots, such as 12. To keep none by it, add --set %s=null." $name $count $name) }}
+{{- end }}
+{{- end }}
+{{- toJson $flags }}
 {{- end }}
 
 {{- /* `recipient` as a list, in JSON. */}}

@@ -9,6 +9,7 @@
 {{- if and $v.checks (not $v.rehearseEvery) }}{{ fail "The checks run in rehearsals. Set rehearseEvery, for example to 7d." }}{{ end }}
 {{- $flags := dict "repo" $repo "statefulset" $v.statefulset "endpoint" (join "," $v.endpoints) }}
 {{- $flags = merge $flags (dict "snapshot-every" $v.snapshotEvery "keep-within" $v.keepWithin "rehearse-every" $v.rehearseEvery) }}
+{{- $flags = merge $flags (include "raft-protect.calendar" . | fromJson) }}
 {{- if not $v.snapshotEvery }}
 {{- $flags = set $flags "snapshot-every" (empty $v.statefulset | ternary "1h" "24h") }}
 {{- if and $v.statefulset (not (contains "--snapshots-only-every" (join " " $v.extraArgs))) }}{{ $flags = set $flags "snapshots-only-every" "1h" }}{{ end }}

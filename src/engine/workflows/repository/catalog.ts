@@ -8,7 +8,7 @@ import { type Damage, readDamage } from './damage.ts';
 import { FORMAT_MARK } from './format-mark.ts';
 import { isExpired, LogSummary } from './history/logs.ts';
 import { buildCatalog } from './history/model.ts';
-import type { Catalog, Contents } from './history/types.ts';
+import { type Catalog, type Contents, isThinned } from './history/types.ts';
 import { readLease } from './lease.ts';
 import { listWholeLog } from './list-log.ts';
 import { type ListedObject, type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
@@ -88,9 +88,10 @@ async function readContents(store: ObjectStore, given: Damage | undefined, isWho
     await readClockNotes(store),
   );
   const [firstSnapshot = ''] = sizes.keys();
+  const withLog = records.filter((record) => !isThinned({ sizes }, record));
   const listing = listWholeLog(store, {
     after: cleared !== null && cleared.firstSnapshot <= firstSnapshot ? cleared.log : '',
-    named: new Set([...records, lease?.shipped].flatMap((each) => each?.history ?? [])),
+    named: new Set([...withLog, lease?.shipped].flatMap((each) => each?.history ?? [])),
     skip: (segment) => isExpired(segment, expired) || isDamaged(segment),
   });
   for await (const segment of listing) summary.add(segment);

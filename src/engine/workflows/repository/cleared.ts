@@ -43,6 +43,7 @@ export async function recordCleared(store: ObjectStore, { timelines }: Catalog, 
   await versions.read();
   const log = namePrefix(segment.history, segment.first);
   await versions.add({ firstSnapshot: snapshot.name, log, recent: Object.fromEntries(recent) });
+  await versions.removeOld();
 }
 
 async function first<T>(items: AsyncIterable<T>): Promise<T | undefined> {

@@ -1,7 +1,9 @@
 // The objects that say from which entry on the clock of a shipper was in doubt, or no longer. The name says all.
 import crypto from 'node:crypto';
 import { type ClockNote, findNotesAt } from './history/clock-doubts.ts';
-import type { ObjectStore } from './object-store.ts';
+import type { StoredLog } from './history/types.ts';
+import type { ListedObject, ObjectStore } from './object-store.ts';
+import { timeInName } from './record.ts';
 
 export const CLOCK_NOTES = 'history/clock';
 const NAME = /^history\/clock\/([\w-]+)\/(\d{16})-(ahead|behind)-(\d{1,16})-[0-9a-f]{8}$/;
@@ -20,6 +22,21 @@ export async function readClockNotes(store: ObjectStore): Promise<Map<string, Cl
     notes.set(history, own);
   }
   return notes;
+}
+
+/** The notes of old histories that count for no stored entry. */
+export async function* listSpentClockNotes(
+  store: ObjectStore,
+  logs: readonly StoredLog[],
+  beforeMs: number,
+): AsyncGenerator<ListedObject> {
+  for await (const object of store.list(CLOCK_NOTES)) {
+    const [, history = '', from] = NAME.exec(object.name) ?? [];
+    if (!(timeInName(history) < beforeMs)) continue;
+    const log = logs.find((each) => each.history === history);
+    const [standing] = findNotesAt(log?.clockNotes ?? [], (log?.spans[0]?.first ?? 0) - 1);
+    if (log === undefined || Number(from) < (standing?.from ?? 0)) yield object;
+  }
 }
 
 /** Stores a note unless the earlier ones say the same. Returns those that count from its entry on. */

@@ -1,7 +1,7 @@
 // The record of damaged objects. A listing does not show damage, so whoever meets it tells everybody else.
 import { z } from 'zod';
 import { inParallel } from '../../system/parallel.ts';
-import { type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
+import { type ListedObject, type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
 import { nameByTime, readJson, SNAPSHOTS, timeInName, writeJson } from './record.ts';
 
 const DAMAGE = 'history/damage';
@@ -41,6 +41,20 @@ export async function recordDamage(
       damaged: damaged.splice(0, OBJECTS_PER_RECORD),
       intact: intact.splice(0, OBJECTS_PER_RECORD),
     });
+}
+
+/** The old records before the first one that names an object that is still there, and damaged. */
+export async function* listSpentDamage(
+  store: ObjectStore,
+  damage: Damage,
+  beforeMs: number,
+): AsyncGenerator<ListedObject> {
+  for await (const listed of store.list(DAMAGE)) {
+    if (!(timeInName(listed.name) < beforeMs)) return;
+    const record = await readJson(store, { name: listed.name, schema: DAMAGE_RECORD });
+    if (record?.damaged.some(({ object }) => damage.has(object))) return;
+    yield listed;
+  }
 }
 
 /** Changes whenever the snapshots or the recorded damage do. It is much cheaper than the catalog. */

@@ -7,8 +7,8 @@ import { showDuration } from '../../model/measure-words.ts';
 import type { RecordPlace } from '../../sites/transport.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { sleep } from '../../system/wait.ts';
-import { type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
-import { MAX_RECORD_BYTES, SNAPSHOTS, writeJson } from './record.ts';
+import { type ListedObject, type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
+import { MAX_RECORD_BYTES, type SnapshotRecord, SNAPSHOTS, writeJson } from './record.ts';
 
 export const DESCENT_FORMAT = 1;
 const FOLDER = 'history/descent';
@@ -85,6 +85,15 @@ async function readFromRepository(store: ObjectStore): Promise<FoundDescents[]> 
   const parts: FoundDescents[] = [];
   for await (const part of inParallel(store.list(FOLDER), REQUESTS_AT_ONCE, read)) parts.push(part);
   return parts;
+}
+
+/** The records that every snapshot has settled. Each new snapshot repeats that, so a copy on a host stays settled too. */
+export async function* listSpentDescents(
+  store: ObjectStore,
+  records: readonly SnapshotRecord[],
+): AsyncGenerator<ListedObject> {
+  for await (const object of store.list(FOLDER))
+    if (records.every(({ settles = [] }) => settles.some((id) => object.name === `${FOLDER}/${id}.json`))) yield object;
 }
 
 async function readFromPlace(place: RecordPlace): Promise<FoundDescents & { readonly isReplaceable: boolean }> {

@@ -3,7 +3,11 @@ import path from 'node:path';
 import { counted, showDuration, showList } from '../../model/measure-words.ts';
 import type { RepositoryPlace } from '../../model/proof.ts';
 import { findObjectStoreScheme } from '../../model/repository-location.ts';
+import { CALENDAR, type CalendarRule } from './history/calendar.ts';
 import type { Retention } from './history/retention.ts';
+
+/** What a retention asks for. */
+export type KeptRules = Record<'keep' | 'keepWithinMs' | CalendarRule['key'], number | null>;
 
 export interface Destination {
   /** An absolute path, `host:path`, or `s3://bucket/prefix`. */
@@ -11,7 +15,7 @@ export interface Destination {
   /** The URL of the bucket; null for a file or a directory. */
   endpoint: string | null;
   /** What this command keeps when it prunes; null if it removes nothing. */
-  retention: { keep: number | null; keepWithinMs: number | null } | null;
+  retention: KeptRules | null;
   /** The public age keys that the backup is encrypted to. */
   recipients: string[];
   /** The encryption that is asked of the bucket; null if its default applies, or if there is no bucket. */
@@ -31,7 +35,7 @@ export async function describeDestination(
   env = process.env,
 ): Promise<Destination> {
   const rules = {
-    retention: retention ? { keep: retention.keep ?? null, keepWithinMs: retention.keepWithinMs ?? null } : null,
+    retention: retention ? toKeptRules(retention) : null,
     recipients: [...recipients],
   };
   if (findObjectStoreScheme(location) === null) return { ...describeFile(path.resolve(location)), ...rules };
@@ -71,11 +75,20 @@ function showRetention(retention: Destination['retention']): string {
   return retention === null ? 'this command removes no backup' : `${showKept(retention)}; older backups are removed`;
 }
 
+export function toKeptRules(retention: Retention): KeptRules {
+  const { keep = null, keepWithinMs = null } = retention;
+  const { keepDaily = null, keepWeekly = null, keepMonthly = null, keepYearly = null } = retention;
+  return { keep, keepWithinMs, keepDaily, keepWeekly, keepMonthly, keepYearly };
+}
+
 /** Returns `the last 7 d and the newest 3 snapshots`. */
-export function showKept({ keep, keepWithinMs }: NonNullable<Destination['retention']>): string {
+export function showKept(rules: KeptRules): string {
+  const { keep, keepWithinMs } = rules;
+  const periods = CALENDAR.flatMap(({ key, unit }) => (rules[key] === null ? [] : [counted(rules[key], unit)]));
   return showList([
     ...(keepWithinMs === null ? [] : [`the last ${showDuration(keepWithinMs).replace(/ 0 \w+$/, '')}`]),
     ...(keep === null ? [] : [`the newest ${counted(keep, 'snapshot')}`]),
+    ...(periods.length === 0 ? [] : [`the last snapshot of ${showList(periods)} (UTC)`]),
   ]);
 }
 

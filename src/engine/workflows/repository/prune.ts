@@ -6,23 +6,35 @@ import type { Progress } from '../../model/reading.ts';
 import { readExistingCatalog } from './catalog.ts';
 import { type Cleared, firstRecent, readCleared, recordCleared } from './cleared.ts';
 import { type DamagedObject, recordDamage } from './damage.ts';
-import { showKept } from './destination.ts';
+import { type KeptRules, showKept, toKeptRules } from './destination.ts';
 import { UNFINISHED } from './directory-store.ts';
+import { hasCalendar } from './history/calendar.ts';
 import { isExpired } from './history/logs.ts';
-import { type KeepReason, planPrune, type PrunePlan, type Retention } from './history/retention.ts';
+import {
+  findPresentMs,
+  type KeepReason,
+  listCutLogs,
+  planPrune,
+  type PrunePlan,
+  type Retention,
+} from './history/retention.ts';
 import type { Catalog } from './history/types.ts';
 import { joinSegments } from './join.ts';
 import { isShipping, removeOldLeases } from './lease.ts';
 import { listEverySegment, listLasting, listRecent } from './list-log.ts';
 import { type ListedObject, type ObjectStore, removeAll } from './object-store.ts';
+import { TASKS } from './protection/tasks.ts';
+import { listSpentHistory } from './prune-history.ts';
 import { readStored } from './read-log.ts';
-import { EXPIRED, type Expired, SNAPSHOTS, withoutSuffix } from './record.ts';
-import { readReplaceable, writeReplaceable } from './replaceable.ts';
+import { EXPIRED, type Expired, REFUSAL, SNAPSHOTS, thinnedName, withoutSuffix } from './record.ts';
+import { readReplaceable, removeOldVersions, writeReplaceable } from './replaceable.ts';
 import { toLastingName } from './segment.ts';
 import { checkStoredSnapshot, findDamage } from './verify.ts';
 
 /** An upload that is unfinished after this long was interrupted. */
 const ABANDONED_MS = 86_400_000;
+
+const THINNED = Buffer.from('A prune has kept this snapshot, and has removed the backups directly after it.\n');
 
 export interface PruneOptions extends Retention {
   readonly act: boolean;
@@ -31,7 +43,7 @@ export interface PruneOptions extends Retention {
 
 export interface PruneReport {
   /** What was asked for, and the time of the oldest snapshot that stays and is not known to be damaged. */
-  readonly kept: { keep: number | null; keepWithinMs: number | null; oldestAt: string };
+  readonly kept: KeptRules & { oldestAt: string };
   readonly snapshots: { object: string; takenAt: string; index: number; keptFor: KeepReason | null }[];
   readonly removed: { objects: number; bytes: number };
   /** The number of segments that were joined into larger objects. */
@@ -57,7 +69,7 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
 
   const cleared = await readCleared(store);
   const removed = { objects: 0, bytes: 0 };
-  async function* counted(objects: AsyncIterable<ListedObject>): AsyncGenerator<string> {
+  async function* counted(objects: AsyncIterable<ListedObject> | ListedObject[]): AsyncGenerator<string> {
     for await (const { name, bytes } of objects) {
       removed.objects++;
       removed.bytes += bytes;
@@ -66,7 +78,16 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
   }
   let findings = [...catalog.findings, ...damage];
   let joined = 0;
+  const times = [...plan.kept].flatMap(([backup, reason]) =>
+    backup.defect === null && reason !== 'damaged' ? [backup.fromMs] : [],
+  );
+  const oldestMs = Math.min(...times);
+  // The records stay for ever unless a calendar says how far back the repository is to reach.
+  const spent = hasCalendar(options)
+    ? listSpentHistory(store, catalog, { oldestMs, nowMs: findPresentMs(catalog, options) })
+    : [];
   if (options.act) {
+    const unmarked = await markThinned(store, plan, expired, earlier);
     for (const [history, index] of Object.entries(expired.logs))
       if ((await unlessFailed(keepFindable(store, history, index, cleared))) === null) delete expired.logs[history];
     // A repository that is full takes no journal, and needs the prune all the more.
@@ -77,27 +98,56 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
     // Some findings were about what is gone now.
     if (catalog.findings.length > 0) findings = [...(await readExistingCatalog(store)).findings, ...damage];
     if (keepsVersions) findings.push(VERSIONS_KEPT);
+    findings.push(...unmarked);
     const tidied = await tidyUp(store, catalog, plan, cleared);
     joined = tidied.joined;
     removed.objects += tidied.objects;
     removed.bytes += tidied.bytes;
     await unlessFailed(recordDamage(store, { damaged: tidied.damaged }));
-  } else for await (const _ of counted(listGarbage(store, expired, cleared)));
+    await unlessFailed(removeInOrder(store, spent, removed));
+  } else for (const objects of [listGarbage(store, expired, cleared), spent]) for await (const _ of counted(objects));
 
   const snapshots = catalog.backups.map((backup) => {
     const { object, takenAt, index } = backup.record;
     return { object, takenAt, index, keptFor: plan.kept.get(backup) ?? null };
   });
-  const { keep = null, keepWithinMs = null } = options;
-  const times = [...plan.kept].flatMap(([backup, reason]) =>
-    backup.defect === null && reason !== 'damaged' ? [backup.fromMs] : [],
-  );
-  const kept = { keep, keepWithinMs, oldestAt: new Date(Math.min(...times)).toISOString() };
+  const kept = { ...toKeptRules(options), oldestAt: new Date(oldestMs).toISOString() };
   return { kept, snapshots, removed, joined, findings };
 }
 
 export function describeKept(kept: PruneReport['kept']): string {
   return `${showKept(kept)}; the oldest time that stays is ${showTime(kept.oldestAt, 'up')}`;
+}
+
+/** Without its mark, the gap after a snapshot would look like damage. Its log then stays, and leaves `expired`. */
+async function markThinned(store: ObjectStore, plan: PrunePlan, expired: Expired, earlier: Expired) {
+  const findings: Finding[] = [];
+  for (const backup of plan.thinned) {
+    const file = thinnedName(backup.record);
+    if ((await unlessFailed(store.put(file, [THINNED]))) !== null) continue;
+    for (const history of listCutLogs(backup, expired)) expired.logs[history] = earlier.logs[history] ?? 0;
+    const fix = 'Prune again. If this stays, free some space, or allow the prune to write below snapshots/';
+    findings.push(
+      finding('not-thinned', 'warn', 'the mark of a thinned snapshot cannot be written, so its log stays', {
+        file,
+        fix,
+      }),
+    );
+  }
+  return findings;
+}
+
+/** The order within one request is not defined, so each gets its own. */
+async function removeInOrder(
+  store: ObjectStore,
+  objects: AsyncIterable<ListedObject> | ListedObject[],
+  removed: PruneReport['removed'],
+): Promise<void> {
+  for await (const { name, bytes } of objects) {
+    await store.remove([name]);
+    removed.objects++;
+    removed.bytes += bytes;
+  }
 }
 
 /** If the bucket refuses that, the backups that it keeps must not stay hidden by the journal. */
@@ -154,8 +204,11 @@ async function tidyUp(store: ObjectStore, catalog: Catalog, { kept }: PrunePlan,
     result.damaged.push(...joined.damaged);
   }
   await unlessFailed(removeOldLeases(store));
-  // Only a bucket has to pass deleted objects in its listings.
-  if (store.isBucket === true) await unlessFailed(recordCleared(store, catalog, cleared));
+  if (store.isBucket !== true) return result;
+  // Only a bucket has to pass deleted objects in its listings, or refuses to replace an object.
+  await unlessFailed(recordCleared(store, catalog, cleared));
+  for (const name of [EXPIRED.name, REFUSAL.name, ...[...TASKS, 'omitted'].map((task) => `tasks/${task}.json`)])
+    await unlessFailed(removeOldVersions(store, name));
   return result;
 }
 

@@ -116,11 +116,16 @@ export function writeJson(store: ObjectStore, name: string, value: object): Prom
 
 /** The name that a snapshot shares with its record. */
 export function withoutSuffix(name: string): string {
-  return name.replace(/\.(?:json|snap|snap\.age)$/, '');
+  return name.replace(/\.(?:json|snap|snap\.age|thinned)$/, '');
 }
 
 export function recordName({ object }: Pick<SnapshotRecord, 'object'>): string {
   return `${withoutSuffix(object)}.json`;
+}
+
+/** The mark beside a snapshot whose successors or log a prune has removed on purpose. Its name says all. */
+export function thinnedName({ object }: Pick<SnapshotRecord, 'object'>): string {
+  return `${withoutSuffix(object)}.thinned`;
 }
 
 /** A unique name that sorts by time, such as `20261227T041620123Z-5f3a9c1e`. */

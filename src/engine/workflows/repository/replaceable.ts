@@ -1,6 +1,6 @@
 // A small object whose content changes. Some buckets forbid replacing an object, or limit its versions, so each new
 // content can also be stored under a new name. docs/formats/repository.md describes those names.
-import type { z } from 'zod';
+import { z } from 'zod';
 import { InspectorError } from '../../errors.ts';
 import { resultOrError } from '../../live/failures.ts';
 import { tryParseJson } from '../../model/is-record.ts';
@@ -37,6 +37,10 @@ export async function writeReplaceable<T extends object>(store: ObjectStore, kin
     if (store.isBucket !== true) throw failure;
   }
   await versions.add(value);
+}
+
+export function removeOldVersions(store: ObjectStore, name: string): Promise<void> {
+  return versionsOf(store, { name, schema: z.unknown() }).removeOld();
 }
 
 function versionsOf<T>(store: ObjectStore, { name, schema }: Replaceable<T>): Versions<T> {

@@ -5,8 +5,8 @@ import { UsageError } from '../../../errors.ts';
 import { OWN_CHECK_PREFIX } from '../../../model/drill-names.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { hideSecrets } from '../../../model/secrets.ts';
-import type { ObjectStore } from '../object-store.ts';
-import { readJson, writeJson } from '../record.ts';
+import type { ListedObject, ObjectStore } from '../object-store.ts';
+import { readJson, timeInName, writeJson } from '../record.ts';
 import { type Attempt, OWN_CHECK } from './attempt.ts';
 import { hideCommands } from './objects.ts';
 
@@ -62,6 +62,16 @@ async function listFailures(store: ObjectStore, scheduled: Attempt | null) {
     all.set(nameOf(failure, 'failed'), failure);
   }
   return { all: [...all.values()], open: [...all].flatMap(([name, failure]) => (ended.has(name) ? [] : [failure])) };
+}
+
+/** The objects of the old failures that have ended, each failure before its ending. */
+export async function* listEndedChecks(store: ObjectStore, beforeMs: number): AsyncGenerator<ListedObject> {
+  const open = new Set((await listFailures(store, null)).open.map((failure) => nameOf(failure, 'failed')));
+  for await (const object of store.list(FOLDER)) {
+    const [, id = UNIDENTIFIED, attempt = ''] = NAME.exec(object.name) ?? [];
+    // The failure that has no id is in the record of an attempt, which may stay.
+    if (id !== UNIDENTIFIED && !open.has(object.name) && timeInName(attempt) < beforeMs) yield object;
+  }
 }
 
 export async function readFailedChecks(store: ObjectStore, scheduled: Attempt | null = null): Promise<FailedCheck[]> {

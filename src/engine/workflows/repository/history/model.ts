@@ -10,6 +10,7 @@ import {
   type Contents,
   type History,
   isFuture,
+  isThinned,
   isUsable,
   type Point,
   type Range,
@@ -67,8 +68,8 @@ export function buildCatalog(contents: Contents, nowMs: number): Catalog {
 }
 
 /** A history exists from its snapshot on, also without a segment. The lease can name one of which nothing is left. */
-function listLogs({ logs, records, shipped }: Contents): StoredLog[] {
-  const named = new Set(records.flatMap(({ history }) => history ?? []));
+function listLogs({ logs, records, shipped, sizes }: Contents): StoredLog[] {
+  const named = new Set(records.flatMap((record) => (isThinned({ sizes }, record) ? [] : (record.history ?? []))));
   if (shipped !== null) {
     const { timeline } = parseHistory(shipped.history);
     const isLater = (record: SnapshotRecord): boolean =>
@@ -87,6 +88,7 @@ function rebuildRecord(log: StoredLog, timeline: number, unrecorded: readonly st
   const object = unrecorded.find((name) => withoutSuffix(name) === parseHistory(log.history).snapshot);
   const [first] = log.spans;
   if (object === undefined || first === undefined || Number.isNaN(timeInName(object))) return undefined;
+  if (isThinned(contents, { object })) return undefined;
   const record: SnapshotRecord = {
     format: 1,
     object,
@@ -127,6 +129,7 @@ function buildBackup(record: SnapshotRecord, isRebuilt: boolean, context: Contex
     ...(log === undefined ? measureAlone(record) : measureWithLog(record, log, context)),
     defect: findDefect(record, context.contents) ?? (isRebuilt ? 'no-record' : null),
     isUnplaced,
+    isThinned: isThinned(context.contents, record),
   };
 }
 
@@ -229,14 +232,17 @@ export function findShipped({ shipped, records }: Contents, history: string | un
 /** Any log of the timeline can continue a snapshot, if it is encrypted to the same keys. The longest one is chosen. */
 function chooseLog(record: SnapshotRecord, { logs, derived, clusterIds, contents }: Context): StoredLog | undefined {
   const own = record.history ?? derived.histories.get(record.object);
-  if (record.timeline === undefined) return logs.find(({ history }) => history === own);
+  // A gap after a snapshot is damage in its own log, unless a prune has made it.
+  const isOwn = (log: StoredLog): boolean =>
+    log.history === own && (!isThinned(contents, record) || fitsLog(log, record));
+  if (record.timeline === undefined) return logs.find(isOwn);
   const tags = Array.from(clusterIds, (clusterId) => tagCluster({ clusterId, recipients: record.recipients }));
   const fits = (log: StoredLog): boolean => tags.some((tag) => log.history.endsWith(tag)) && fitsLog(log, record);
   const reach = (log: StoredLog): LogIndex => findReach(log, record.index)?.tip.index ?? record.index;
   const rank = ({ history }: StoredLog): number =>
     history === own ? 2 : history === contents.shipped?.history ? 1 : 0;
   return logs
-    .filter((log) => log.history === own || fits(log))
+    .filter((log) => isOwn(log) || fits(log))
     .sort((a, b) => reach(a) - reach(b) || rank(a) - rank(b))
     .at(-1);
 }
@@ -283,7 +289,9 @@ function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, no
 
 function buildHistory(log: StoredLog, timeline: number, backups: readonly Backup[], contents: Contents): History {
   const shipped = findShipped(contents, log.history);
-  const users = backups.filter(({ history, record }) => history === log.history || record.history === log.history);
+  const users = backups.filter(
+    (backup) => backup.history === log.history || (backup.record.history === log.history && !backup.isThinned),
+  );
   const [first, last] = [log.spans[0], log.spans.at(-1)];
   const ends: Point[] = [
     { index: 0, atMs: timeInName(log.history) || 0 },

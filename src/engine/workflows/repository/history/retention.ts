@@ -2,11 +2,12 @@
 import { RefusedError } from '../../../errors.ts';
 import { type ClockDoubt, widenTime } from '../../../operations/replay/clock-doubt.ts';
 import { type Expired, withoutSuffix } from '../record.ts';
+import { CALENDAR, type CalendarCounts, type CalendarRule, choosePeriods, CLOCKS, listRuns } from './calendar.ts';
 import { isSuperseded, isUndecided } from './findings.ts';
 import { findNewest } from './target.ts';
 import { type Backup, type Catalog, type History, isFuture } from './types.ts';
 
-export interface Retention {
+export interface Retention extends CalendarCounts {
   /** The number of intact snapshots to keep. */
   readonly keep: number | undefined;
   /** Every moment in this period stays restorable. */
@@ -18,12 +19,21 @@ export interface Retention {
 }
 
 /** Why a snapshot stays. A damaged one stays until it is older than all that are kept. */
-export type KeepReason = 'count' | 'age' | 'newest-restore' | 'shipper' | 'damaged' | 'unexplained';
+export type KeepReason =
+  | 'count'
+  | 'age'
+  | CalendarRule['reason']
+  | 'newest-restore'
+  | 'shipper'
+  | 'damaged'
+  | 'unexplained';
 
 export interface PrunePlan {
   readonly kept: ReadonlyMap<Backup, KeepReason>;
   /** The snapshots that the plan counts on. If one of them turns out to be damaged, it has to be made again. */
   readonly trusted: ReadonlySet<Backup>;
+  /** The snapshots that stay while what follows them goes, and that are not marked as thinned yet. */
+  readonly thinned: readonly Backup[];
   readonly expired: Expired;
 }
 
@@ -37,25 +47,37 @@ export function planPrune(
   retention: Retention,
   { damaged, isShipping }: { damaged: ReadonlySet<string>; isShipping: boolean },
 ): PrunePlan {
-  const { keep = 0, keepWithinMs, leadMs = 0, removesUnexplained = false } = retention;
+  const { keep = 0, keepWithinMs, removesUnexplained = false } = retention;
   const selection = new Selection(catalog, damaged, removesUnexplained);
   const newest = selection.findNewestIntact();
 
   // A snapshot is listed with the first reason for which it is kept.
   selection.keepCount(keep);
-  if (keepWithinMs !== undefined)
-    selection.keepSince(catalog.nowMs - Math.max(leadMs, findLead(catalog)) - keepWithinMs);
+  if (keepWithinMs !== undefined) selection.keepSince(findPresentMs(catalog, retention) - keepWithinMs);
   selection.keepFrom(newest);
   if (isShipping) selection.keepShipperBase();
   if (!removesUnexplained) selection.keepUnexplained();
 
   const { kept, trusted } = selection;
-  return { kept, trusted, expired: listExpired(catalog, kept, newest, removesUnexplained) };
+  const withLog = new Set(kept.keys());
+  selection.keepCalendar(retention);
+  const expired = listExpired(catalog, { kept, withLog }, newest, removesUnexplained);
+  const placed = catalog.backups.filter(({ isUnplaced }) => !isUnplaced);
+  const thinned = placed.filter((backup, at) => {
+    if (backup.isThinned || withLog.has(backup) || !kept.has(backup)) return false;
+    return !kept.has(placed[at - 1] ?? backup) || listCutLogs(backup, expired).length > 0;
+  });
+  return { kept, trusted, thinned, expired };
 }
 
-/** How far the clock that has dated the last backups was ahead of the servers'. It is usually the one that prunes. */
-function findLead({ backups: [newest], contents: { shipped } }: Catalog): number {
-  return Math.max(0, newest?.record.clockAheadMs ?? 0, shipped?.clockAheadMs ?? 0);
+/** The histories in which a prune removes the entries after a snapshot. */
+export function listCutLogs({ history, record }: Backup, { logs }: Expired): string[] {
+  return [history ?? [], record.history ?? []].flat().filter((name) => (logs[name] ?? 0) > record.index);
+}
+
+/** The time by the slower clock. The one that has dated the last backups is usually the one that prunes. */
+export function findPresentMs({ backups: [newest], contents, nowMs }: Catalog, { leadMs = 0 }: Retention): number {
+  return nowMs - Math.max(0, leadMs, newest?.record.clockAheadMs ?? 0, contents.shipped?.clockAheadMs ?? 0);
 }
 
 /** The latest time that a date can mean. A doubt without a limit is left out, because it would keep its backups for ever. */
@@ -144,6 +166,40 @@ class Selection {
     }
   }
 
+  /** Comes after the other rules. */
+  keepCalendar(counts: CalendarCounts): void {
+    const periods = CALENDAR.flatMap((rule) =>
+      CLOCKS.flatMap((date) => this.keepPeriods(rule, counts[rule.key] ?? 0, date)),
+    );
+    // Reading years of snapshots at every prune would cost too much, so only those are read for which another one goes.
+    for (const { chosen, others } of periods)
+      if (others.some((backup) => !this.kept.has(backup))) for (const backup of chosen) this.trusted.add(backup);
+  }
+
+  /** Returns the intact snapshots that it keeps, each with the others that might be needed if it were damaged. */
+  private keepPeriods(rule: CalendarRule, count: number, date: (backup: Backup) => number) {
+    if (count === 0) return [];
+    const runs = listRuns(this.placed, rule, date, this.catalog.nowMs);
+    const restorable = runs.filter(({ backups }) => this.onlyIntact(backups).length > 0);
+    const periods = choosePeriods(restorable, count);
+    const counted = restorable.filter(({ period }) => periods.has(period));
+    const parts = counted.map(({ backups }) => {
+      const intact = this.onlyIntact(backups);
+      const confirmed = intact.find(({ record }) => record.completeAt !== null);
+      return { chosen: [...intact.slice(0, 1), ...(confirmed === undefined ? [] : [confirmed])], others: backups };
+    });
+    // As in restic, the oldest snapshot stays until all periods are filled.
+    const oldest = periods.size < count ? this.onlyIntact(restorable.at(-1)?.backups ?? []).slice(-1) : [];
+    const chosen = [...parts.flatMap((part) => part.chosen), ...oldest];
+    for (const backup of chosen) this.keep(backup, rule.reason);
+    // A period that has nothing intact does not count, and keeps its last snapshot in case that can be repaired.
+    const end = periods.size < count ? runs.length : runs.findLastIndex((run) => counted.includes(run));
+    for (const { backups } of runs.slice(0, end).filter((run) => !restorable.includes(run)))
+      for (const backup of backups.slice(0, 1)) this.keep(backup, rule.reason);
+    const beyond = runs.filter(({ period }) => !periods.has(period)).flatMap(({ backups }) => backups);
+    return [...parts, { chosen, others: beyond }];
+  }
+
   /** Keeps candidates in their order, until `count` of them are intact. */
   private keepFirst(count: number, candidates: readonly Backup[], reason: KeepReason): void {
     let intact = 0;
@@ -182,7 +238,13 @@ function isPast(backup: Backup, timeline: number, index: number): boolean {
   return timeline === backup.timeline ? index > backup.lastIndex : timeline > backup.timeline;
 }
 
-function listExpired(catalog: Catalog, kept: PrunePlan['kept'], newest: Backup, removesUnexplained: boolean): Expired {
+/** @param withLog The kept snapshots whose log stays too. */
+function listExpired(
+  catalog: Catalog,
+  { kept, withLog }: { kept: PrunePlan['kept']; withLog: ReadonlySet<Backup> },
+  newest: Backup,
+  removesUnexplained: boolean,
+): Expired {
   const { backups, timelines, contents, strays, nowMs } = catalog;
   const unexplained = removesUnexplained ? [...strays, ...contents.unreadable] : [];
   const snapshots = [
@@ -193,7 +255,7 @@ function listExpired(catalog: Catalog, kept: PrunePlan['kept'], newest: Backup, 
   // Nothing shows which log a damaged record needs.
   const keepsAllLogs = contents.unreadable.some((name) => !snapshots.includes(withoutSuffix(name)));
   const findFirstNeeded = (log: History): number => {
-    const users = [...kept.keys()].filter(({ history }) => history === log.history);
+    const users = [...withLog].filter(({ history }) => history === log.history);
     const isUnexplained = log.orphaned !== null || log.spans.some(({ atMs }) => isFuture(atMs, nowMs));
     if (keepsAllLogs || (isUnexplained && !removesUnexplained)) return 0;
     // The segment that ends at a snapshot stays, because a shipper recognises its member's log by it.

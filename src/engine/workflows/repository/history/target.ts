@@ -182,9 +182,14 @@ function refuseTarget(catalog: Catalog, timelines: readonly Timeline[], target: 
   const wanted = beforeMs === undefined ? `entry ${until}` : `the state at ${showTime(beforeMs)}`;
   const flags = ({ index, timeline }: Edge): string =>
     `--until ${index}${catalog.timelines.length > 1 ? ` --timeline ${timeline}` : ''}`;
+  const isThinned = catalog.backups.some(
+    (backup) => backup.isThinned && backup.timeline === before?.timeline && backup.lastIndex === before.index,
+  );
+  const reason =
+    isThinned && after !== undefined ? ', because the retention keeps only single snapshots of that time' : '';
   return new RefusedError(
     before === undefined ? 'snapshot-too-late' : 'log-gap',
-    `the repository does not hold ${wanted}. The nearest ${nearest.length === 1 ? 'state that it holds is' : 'states that it holds are'} ${nearest.map(describePoint).join(' and ')}`,
+    `the repository does not hold ${wanted}${reason}. The nearest ${nearest.length === 1 ? 'state that it holds is' : 'states that it holds are'} ${nearest.map(describePoint).join(' and ')}`,
     `Give ${nearest.map(flags).join(' or ')} instead. snapshot list --repo shows what can be restored`,
   );
 }

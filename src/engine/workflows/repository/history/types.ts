@@ -3,7 +3,7 @@
 import type { Finding } from '../../../model/finding.ts';
 import type { LogIndex, Term } from '../../../model/raft.ts';
 import type { ClockDoubt, TimeRange } from '../../../operations/replay/clock-doubt.ts';
-import { type Expired, type Refusal, type Shipped, SKEW_MS, type SnapshotRecord } from '../record.ts';
+import { type Expired, type Refusal, type Shipped, SKEW_MS, type SnapshotRecord, thinnedName } from '../record.ts';
 import type { Tip } from '../segment.ts';
 import type { ClockNote } from './clock-doubts.ts';
 
@@ -78,6 +78,8 @@ export interface Backup {
   readonly defect: 'no-object' | 'wrong-size' | 'damaged' | 'no-record' | null;
   /** Set if it was stored with `unplacedAt`. It is then never taken for the newest state. */
   readonly isUnplaced: boolean;
+  /** Set if a prune has kept it for its day, week, month or year, and has removed what came directly after it. */
+  readonly isThinned: boolean;
 }
 
 export interface History extends StoredLog {
@@ -126,6 +128,10 @@ export interface Catalog {
 
 export function isFuture(atMs: number, nowMs: number): boolean {
   return atMs > nowMs + SKEW_MS;
+}
+
+export function isThinned({ sizes }: Pick<Contents, 'sizes'>, snapshot: Pick<SnapshotRecord, 'object'>): boolean {
+  return sizes.has(thinnedName(snapshot));
 }
 
 /** Whether a restore can try to use it. */

@@ -1,5 +1,6 @@
 // How old the newest snapshot may be if a job, and no shipper, fills the repository.
 import { showDuration } from '../../../model/measure-words.ts';
+import type { Backup } from '../history/types.ts';
 
 /** A nightly job, and two hours for it to end. */
 const DEFAULT_MS = 26 * 3_600_000;
@@ -14,10 +15,12 @@ export interface AgeLimit {
   readonly words: string;
 }
 
-/** @param timesMs When the snapshots were taken, in any order. */
-export function chooseAgeLimit(timesMs: readonly number[]): AgeLimit {
-  const times = timesMs.toSorted((a, b) => b - a).slice(0, RECENT_GAPS + 1);
-  const gaps = times.slice(1).map((time, at) => (times[at] ?? 0) - time);
+/** @param snapshots In any order. The gap after a thinned one is the work of a prune, and not of the schedule. */
+export function chooseAgeLimit(snapshots: readonly Pick<Backup, 'fromMs' | 'isThinned'>[]): AgeLimit {
+  const recent = snapshots.toSorted((a, b) => b.fromMs - a.fromMs).slice(0, RECENT_GAPS + 1);
+  const gaps = recent
+    .slice(1)
+    .flatMap(({ fromMs, isThinned }, at) => (isThinned ? [] : [(recent[at]?.fromMs ?? 0) - fromMs]));
   const median = gaps.toSorted((a, b) => a - b)[Math.floor(gaps.length / 2)] ?? 0;
   const alike = gaps.filter((gap) => Math.abs(gap - median) <= JITTER * median).length;
   if (alike < 2 || 2 * alike <= gaps.length)

@@ -12,7 +12,7 @@ import { confirmDamage } from '../verify.ts';
 import { concernsEarlierPoints } from './losses.ts';
 import type { TaskResult } from './tasks.ts';
 
-/** `warning` is set if the bucket only hides what is removed. */
+/** `warning` is set if the bucket only hides what is removed, or if some log had to stay. */
 export async function runPrune(
   store: ObjectStore,
   retention: Retention,
@@ -24,12 +24,14 @@ export async function runPrune(
   }
   if (report instanceof InspectorError) throw report;
   const { kept, removed, findings } = report;
-  const warning = findings.find(({ rule }) => rule === 'versions-kept');
+  const warning =
+    findings.find(({ rule }) => rule === 'not-thinned') ?? findings.find(({ rule }) => rule === 'versions-kept');
   const amount = `removed ${counted(removed.objects, 'object')}, ${showSize(removed.bytes)}. It keeps ${describeKept(kept)}`;
   const detail = warning === undefined ? amount : `${amount}; ${warning.message}`;
   const errors = findings.filter(({ severity }) => severity === 'error');
+  const failure = errors.length > 0 ? await judgeErrors(store, errors) : null;
   return {
-    result: (errors.length > 0 ? await judgeErrors(store, errors) : null) ?? { outcome: 'done', detail },
+    result: failure === null ? { outcome: 'done', detail } : { ...failure, detail: `${failure.detail}. It ${detail}` },
     warning,
   };
 }

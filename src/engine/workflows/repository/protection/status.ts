@@ -207,8 +207,7 @@ function checkLoss(
 
 /** Judges a repository that only `snapshot save` fills. */
 function checkJob({ catalog, maxAgeMs }: ProtectionFacts, ageMs: number, detail: string): DoctorCheck {
-  const times = catalog.backups.map(({ fromMs }) => fromMs).filter((atMs) => !isFuture(atMs, catalog.nowMs));
-  const limit = chooseAgeLimit(times);
+  const limit = chooseAgeLimit(catalog.backups.filter(({ fromMs }) => !isFuture(fromMs, catalog.nowMs)));
   if (ageMs <= (maxAgeMs ?? limit.ms)) return warning('backup', detail, 'Start snapshot follow');
   const fix = `${CHECK_THE_JOB}. If the job is meant to pause for so long, give doctor a limit with --max-age`;
   return wrong('backup', `${detail}. That is more than ${limit.words}`, fix);
