@@ -2,7 +2,9 @@ import path from 'node:path';
 import { recordedAge, snapshotAge } from '../../engine/operations/snapshot/age.ts';
 import type { SnapshotRow } from '../../engine/operations/snapshot/cadence.ts';
 import type { Finding } from '../../engine/model/finding.ts';
-import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
+import { describeIncrements } from '../../engine/model/increments.ts';
+import { escapeControl } from '../frame/escape.ts';
+import type { SnapshotFileReport, UsageRow } from '../../engine/model/snapshot-file.ts';
 import { capitals, findingLines, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';
@@ -36,6 +38,8 @@ export function* diffScreen({ older, newer, parts, changes }: Omit<SnapshotDiff,
 }
 
 const SHOWN_PARTS = 12;
+const SHOWN_PREFIXES = 14;
+const NOTABLE_SHARE = 0.01;
 
 /** What `snapshot list` and `snapshot verify` both know of a snapshot. */
 type Judged = Pick<SnapshotFileReport, 'verdict' | 'term' | 'index' | 'bytes' | 'takenAt' | 'fileTime' | 'entriesPast'>;
@@ -123,6 +127,8 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
       ['Voters', confState && `${confState.voters.join(' ') || '-'}${learners}`],
       ['Revision', state && `${state.revision ?? '-'}, ${state.keys ?? '-'} live keys, ${hash}`],
       ['Status', state?.statusHash ? `hash ${state.statusHash}, ${state.totalKeys ?? '-'} total keys` : null],
+      ['Changes', report.increment ? describeIncrements(report.increment) : null],
+      ['Left out', report.leftOut ? describeIncrements(report.leftOut) : null],
       ['Needs', (report.needs ?? []).map(({ detail }) => detail)],
     ]);
     if (parts.length > 0)
@@ -132,8 +138,36 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
         { header: 'BYTES', cell: (part) => part.bytes, align: 'right' },
       ]);
     yield* rest(style, parts.length - SHOWN_PARTS);
+    yield* usageLines(report.usage ?? [], style);
     yield* problemLines(report, style);
   }
+}
+
+/** Shows the rows with the largest share of the bytes or of the records, so each is below the one that includes it. */
+function* usageLines(rows: readonly UsageRow[], style: Style): Lines {
+  if (rows.length === 0) return;
+  const total = (of: 'count' | 'bytes'): number => rows.reduce((sum, row) => sum + (row.depth === 0 ? row[of] : 0), 0);
+  const [count, bytes] = [total('count'), total('bytes')];
+  const share = (row: UsageRow): number => Math.max(row.count / count, row.bytes / bytes);
+  const notable = rows.filter((row) => style.verbose || share(row) >= NOTABLE_SHARE);
+  const largest = shortList(
+    style,
+    notable.toSorted((a, b) => share(b) - share(a)),
+    SHOWN_PREFIXES,
+  );
+  const sign = ({ isLowerBound }: UsageRow): string => (isLowerBound ? '>=' : '');
+  yield '';
+  yield* table(
+    style,
+    rows.filter((row) => largest.includes(row)),
+    [
+      { header: 'FILLED BY', cell: ({ type, depth }) => (depth === 0 ? type : '') },
+      { header: 'COUNT', cell: (row) => `${sign(row)}${row.count}`, align: 'right' },
+      { header: 'SIZE', cell: (row) => `${sign(row)}${showSize(row.bytes)}`, align: 'right' },
+      { header: 'PREFIX', cell: ({ prefix, depth }) => '  '.repeat(depth) + (escapeControl(prefix) || '(all)') },
+    ],
+  );
+  yield* rest(style, rows.length - largest.length);
 }
 
 /** `snapshot list`: newest first, member by member. */

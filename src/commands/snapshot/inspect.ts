@@ -1,4 +1,5 @@
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
+import { jsonKey } from '../../cli/frame/escape.ts';
 import { inspectScreen, unreadLines } from '../../cli/render/snapshots.ts';
 import { EXIT } from '../../engine/errors.ts';
 import { scratchRoom } from '../../engine/sites/paths/unpack-room.ts';
@@ -11,8 +12,11 @@ import { command } from '../../engine/model/command.ts';
 
 export default class SnapshotInspect extends BaseCommand<SnapshotsData> {
   static override summary = 'Show the contents of a snapshot';
-  static override description = `Shows the last entry, the membership, and the number and size of the records. It reads
-the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if it has no checksum.`;
+  static override description = `Shows the last entry, the membership, and the number and size of the records. It
+also shows what fills the snapshot: keys by prefix, Kubernetes' resources by kind, Vault's leases by the path that created
+them, and Nomad's jobs by their parent. That needs no unseal key, and shows no value and no id of a token or a lease.
+
+It reads the whole file once. Exits 3 if the snapshot is damaged, and 11 if it has no checksum.`;
   static override examples = ['backup.snap', 'raft/snapshots/2-1212-1795167984921 --json'];
   static override commonFlags = ['json'];
   static override strict = false;
@@ -24,8 +28,11 @@ the whole file and nothing else. Exits 3 if the snapshot is damaged, and 11 if i
     const { reports, findings } = await verifyAll(argv as string[], {
       progress: this.progress,
       makeRoom: scratchRoom,
+      countsUsage: true,
       ...keysFrom(flags),
     });
+    for (const row of reports.flatMap(({ usage = [] }) => usage))
+      row.prefix &&= jsonKey(row.prefix, this.globals.redact) ?? '';
     return {
       data: { snapshots: reports.map(withShownTime) },
       findings,

@@ -15,6 +15,7 @@ import { findingLines } from '../../cli/render/screen.ts';
 import { EXIT, type InspectorError, UsageError } from '../../engine/errors.ts';
 import { command, type CommandFlags, formatCommand } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
+import { warnOfIncrements } from '../../engine/model/increments.ts';
 import type { SnapshotRehearsal } from '../../engine/model/verify-report.ts';
 import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { withLocalCopies } from '../../engine/sites/paths/remote-files.ts';
@@ -203,7 +204,8 @@ because the server program is not installed or Vault stayed sealed.`;
     const snapshot = parseHostPath(given) === null ? found.snapshot : { ...found.snapshot, path: given };
     const { recordFileRehearsal } = await import('../../cli/data/rehearsal.ts');
     const report = { ...found, snapshot };
-    return { report, findings: [], attempt: recordFileRehearsal(report, options.checks, this.config.version) };
+    const findings = warnOfIncrements(snapshot.leftOut);
+    return { report, findings, attempt: recordFileRehearsal(report, options.checks, this.config.version) };
   }
 
   private async rehearseRepository(

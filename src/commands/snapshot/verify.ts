@@ -5,6 +5,7 @@ import { unreadLines, verifyScreen } from '../../cli/render/snapshots.ts';
 import { UNCONFIRMED } from '../../engine/disk/snapshots/check-list.ts';
 import { EXIT, type ExitCode, UsageError } from '../../engine/errors.ts';
 import type { Finding } from '../../engine/model/finding.ts';
+import { INCREMENTS } from '../../engine/model/increments.ts';
 import type { SnapshotFileReport } from '../../engine/model/snapshot-file.ts';
 import { openPlaces, type OpenedMember } from '../../engine/sites/paths/open.ts';
 import { SNAPSHOT_FORMATS } from '../../engine/products/index.ts';
@@ -24,9 +25,9 @@ export interface SnapshotsData {
 }
 
 /** Findings that are not about a single snapshot. The screen shows them below the table. */
-const NOTES = [MEMBER_NOT_WHOLE, LOG_NOT_READ, TOO_OLD, AGE_UNKNOWN, UNCONFIRMED];
+const NOTES = [MEMBER_NOT_WHOLE, LOG_NOT_READ, TOO_OLD, AGE_UNKNOWN, UNCONFIRMED, INCREMENTS];
 /** The findings whose remedy the screen shows. */
-const SHOWN_FIXES = [AGE_UNKNOWN, UNCONFIRMED, 'snapshot-unverifiable'];
+const SHOWN_FIXES = [AGE_UNKNOWN, UNCONFIRMED, INCREMENTS, 'snapshot-unverifiable'];
 
 export default class SnapshotVerify extends BaseCommand<SnapshotsData | RepositoryData> {
   static override summary = 'Check that a snapshot is intact';
@@ -99,7 +100,7 @@ encryption key is missing, if no majority confirmed it, or if only the time of i
     if (findings.some(({ rule }) => rule === UNREACHED)) exits.push(EXIT.unreachable);
     if (tooOld) exits.push(EXIT['objective-missed']);
     const notes = listNotes(findings, isAgeUnproven && flags['max-age'] !== undefined);
-    const good = reports.find((report) => report.verdict === 'verified');
+    const good = reports.find((report) => report.verdict === 'verified' && report.increment === undefined);
     const given = givenFlags(encryptionFlags, flags);
     const next: Command[] =
       good === undefined || flags['trial-restore'] ? [] : [command('snapshot inspect', [good.path], given)];

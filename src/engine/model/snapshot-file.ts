@@ -1,4 +1,5 @@
 import type { LogIndex, MemberId, Term } from './raft.ts';
+import type { Increments } from './increments.ts';
 import type { CheckLine } from './check-line.ts';
 
 /** Something that a snapshot does not hold, and without which its content cannot be used. */
@@ -23,6 +24,17 @@ export interface SnapshotNeed {
   detail: string;
 }
 
+/** The records of one type whose names begin alike. A row includes the deeper ones that follow it. */
+export interface UsageRow {
+  type: string;
+  prefix: string;
+  depth: number;
+  count: number;
+  bytes: number;
+  /** Set if there were so many prefixes that some of its first records may not have been counted. */
+  isLowerBound?: true;
+}
+
 /** The result of verifying a snapshot file or directory (`snapshot verify --json`). */
 export interface SnapshotFileReport {
   path: string;
@@ -40,6 +52,8 @@ export interface SnapshotFileReport {
   peerAddresses?: Record<MemberId, string[]>;
   /** The content counted by type. Empty if the content is opaque. */
   parts: { type: string; count: number; bytes: number | null }[];
+  /** What fills it most. Only `snapshot inspect` counts that, and only if the content can be read. */
+  usage?: UsageRow[];
   /** etcd: revision, live keys, HashKV, and the hash that `snapshot status` prints. */
   state: {
     revision: number | null;
@@ -60,6 +74,10 @@ export interface SnapshotFileReport {
   fileTime?: string;
   /** Set if no majority confirmed it when `snapshot save` took it. Its state may then be older than its time. */
   isUnconfirmed?: true;
+  /** Set if this file is no snapshot, but another tool's incremental backup. */
+  increment?: Increments;
+  /** The later changes that lie beside it in such backups. A restore leaves them out. */
+  leftOut?: Increments;
 }
 
 export function serversOf({ confState }: SnapshotFileReport): string[] {

@@ -1,4 +1,5 @@
 import type { LogIndex } from './raft.ts';
+import { describeIncrements, type Increments } from './increments.ts';
 import { showTime } from './measure-words.ts';
 import type { SnapshotFileReport } from './snapshot-file.ts';
 
@@ -12,19 +13,22 @@ export interface StateAsOf {
   bound: 'exact' | 'before' | 'after';
   /** The later entries that are known to have existed. Null does not mean that there were none. */
   missing: { from: LogIndex; to: LogIndex } | null;
+  /** Another tool's backups of the changes after the snapshot, which are not applied. */
+  leftOut?: Increments;
 }
 
-export function stateOfSnapshot({ index, takenAt, fileTime, isUnconfirmed }: SnapshotFileReport): StateAsOf {
+export function stateOfSnapshot({ index, takenAt, fileTime, isUnconfirmed, leftOut }: SnapshotFileReport): StateAsOf {
   return {
     index,
     time: takenAt ?? fileTime ?? null,
     bound: fileTime === undefined && isUnconfirmed !== true ? 'exact' : 'before',
     missing: null,
+    ...(leftOut && { leftOut }),
   };
 }
 
 /** Completes "state as of ", and says what comes after it. */
-export function describeStateAsOf({ index, time, bound, missing }: StateAsOf): string {
+export function describeStateAsOf({ index, time, bound, missing, leftOut }: StateAsOf): string {
   const when =
     time === null
       ? 'at an unknown time'
@@ -39,5 +43,6 @@ export function describeStateAsOf({ index, time, bound, missing }: StateAsOf): s
       : missing.from === missing.to
         ? `Entry ${missing.from} came later, and is not included`
         : `Entries ${missing.from}-${missing.to} came later, and are not included`;
-  return `${index === null ? 'an unknown entry' : `entry ${index}`}, ${when}. ${later}`;
+  const beside = leftOut === undefined ? '' : `. Not applied: ${describeIncrements(leftOut)}`;
+  return `${index === null ? 'an unknown entry' : `entry ${index}`}, ${when}. ${later}${beside}`;
 }

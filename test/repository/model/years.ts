@@ -184,7 +184,7 @@ class Years {
     const most = (days: Map<string, number>[], folder: string) => Math.max(...days.map((day) => day.get(folder) ?? 0));
     for (const folder of new Set(late.flatMap((day) => [...day.keys()]))) {
       const [before, after] = [most(early, folder), most(late, folder)];
-      assert.ok(after <= 1.1 * before + 1, `${folder} has grown from ${before} to ${after} objects`);
+      assert.ok(after <= before + 2, `${folder} has grown from ${before} to ${after} objects`);
       this.counts['objects when full'] = (this.counts['objects when full'] ?? 0) + before;
       this.counts['objects at the end'] = (this.counts['objects at the end'] ?? 0) + after;
     }

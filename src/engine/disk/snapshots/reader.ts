@@ -1,6 +1,8 @@
 import type { Signature } from '../../formats/archives/signature.ts';
 import type { MakeRoom } from '../../formats/archives/unpack.ts';
 import type { Finding } from '../../model/finding.ts';
+import type { Increments } from '../../model/increments.ts';
+import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import type { MemberReport } from '../../model/member-report.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { Keyring } from '../../model/keyring.ts';
@@ -43,6 +45,8 @@ export interface SnapshotReader {
    * the servers give a snapshot only with a majority.
    */
   readonly markUnconfirmed: ((file: string) => Promise<void>) | null;
+  /** The incremental backups beside a snapshot that hold later changes. Null if no such backups are known. */
+  readonly findIncrements: ((file: string, snapshot: SnapshotFileReport) => Increments | null) | null;
 }
 
 /** `certain` if no other format can look like this, `likely` if one could, null if it does not match. */
@@ -52,6 +56,8 @@ export type Match = 'certain' | 'likely' | null;
 export interface SnapshotFileType {
   /** The format to report for a file that cannot be read. */
   readonly format: string;
+  /** Set if it holds only changes, and is restored by another tool. */
+  readonly isIncrement?: true;
   matchContent(source: FileSource, signature: Signature): Match;
   /** Asked when no content matches. A file with a `certain` name is verified anyway, to locate the damage. */
   matchName(name: string): Match;
@@ -94,6 +100,10 @@ export interface VerifyOptions {
   records?: RecordSink | undefined;
   /** Whether to also find out which cluster the snapshot came from, which takes longer. */
   readsOrigin?: boolean;
+  /** Whether to report incremental backups too. Without it, they are passed over in a directory, and refused alone. */
+  listsIncrements?: boolean;
+  /** Whether to count what fills the snapshot, by prefix. */
+  countsUsage?: boolean;
   /** Provides space for unpacking. Without it, a packed snapshot is reported as unverifiable. */
   makeRoom?: MakeRoom;
 }

@@ -32,6 +32,11 @@ export function readGzip(source: FileSource, checkSize?: (plainBytes: number) =>
   return { chunks: decompress(source, gunzip, 0, source.size, checkSize), position: () => gunzip.bytesWritten };
 }
 
+/** Like `readGzip`, for a zlib stream (RFC 1950). */
+export function readZlib(source: FileSource): AsyncGenerator<Buffer> {
+  return decompress(source, zlib.createInflate({ chunkSize: chunkBytes(source) }), 0, source.size);
+}
+
 /** Like `readGzip`, for an entry of a zip archive, which is stored in `[from, to)` without a header. */
 export function readDeflated(
   source: FileSource,

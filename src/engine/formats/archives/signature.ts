@@ -58,6 +58,7 @@ export interface Packed {
 /** Returns null if the file is not packed. Only its first bytes are read. */
 export function detectPacking(source: FileSource, format: Signature): Packed | null {
   if (format === 'zip') return { packing: 'zip', head: Buffer.alloc(0) };
+  if (format === 'unknown') return detectByName(source);
   if (format !== 'gzip' && format !== 'tar') return null;
   const head = format === 'tar' ? source.read(0, 512) : peek(source.read(0, PEEK_BYTES));
   const name = head.toString('latin1', 0, Math.max(0, head.subarray(0, 100).indexOf(0)));
@@ -66,6 +67,16 @@ export function detectPacking(source: FileSource, format: Signature): Packed | n
     return { packing: 'raft-archive', head };
   if (format === 'tar') return { packing: 'tar', head };
   return { packing: isTar(head) ? 'tar.gz' : 'gzip', head };
+}
+
+/** Too little of these two streams is fixed to go by their content alone. */
+function detectByName(source: FileSource): Packed | null {
+  const ending = /\.(zlib|Z)(?:\.final)?$/.exec(source.name)?.[1];
+  const head = ending === undefined ? Buffer.alloc(0) : source.read(0, 2);
+  if (head.length < 2) return null;
+  if (ending === 'zlib') return head[0] === 0x78 && head.readUInt16BE() % 31 === 0 ? { packing: 'zlib', head } : null;
+  // compress(1) has the same ending, and a header.
+  return head.readUInt16BE() === 0x1f9d || head.toString('latin1') === '[{' ? null : { packing: 'lzw', head };
 }
 
 /** Decompresses the start of a gzip stream. The result is empty if it is damaged. */

@@ -1,12 +1,13 @@
 import path from 'node:path';
 import type { FileSource } from '../../system/file-source.ts';
 import type { ArchiveEntry, EntrySink } from './entry.ts';
-import { readUncompressed, readGzip } from './gzip.ts';
+import { readUncompressed, readGzip, readZlib } from './gzip.ts';
+import { readLzw } from './lzw.ts';
 import { readTar } from './tar.ts';
 import { readZip } from './zip.ts';
 
 /** How a file was packed, for example by k3s, by a cron job, or by hand. */
-export type Packing = 'zip' | 'gzip' | 'tar' | 'tar.gz';
+export type Packing = 'zip' | 'gzip' | 'zlib' | 'lzw' | 'tar' | 'tar.gz';
 
 /** A temporary directory that receives the entries of an archive and enforces the limits. Disposing removes it. */
 export interface UnpackDirectory extends Disposable {
@@ -36,7 +37,9 @@ export async function unpack(source: FileSource, packing: Packing, makeRoom: Mak
   const room = makeRoom(source);
   try {
     if (packing === 'zip') await readZip(source, room.open, room.checkSize);
-    else if (packing === 'gzip') await unpackSingleFile(source, room);
+    else if (packing === 'gzip') await unpackSingleFile(source, readGzip(source).chunks, room);
+    else if (packing === 'zlib') await unpackSingleFile(source, readZlib(source), room);
+    else if (packing === 'lzw') await unpackSingleFile(source, readLzw(source), room);
     else {
       const { chunks, position } = packing === 'tar' ? readUncompressed(source) : readGzip(source, room.checkSize);
       await readTar(chunks, source.name, position, room.open, 'any-entry');
@@ -48,9 +51,13 @@ export async function unpack(source: FileSource, packing: Packing, makeRoom: Mak
   return room;
 }
 
-async function unpackSingleFile(source: FileSource, room: UnpackDirectory): Promise<void> {
-  const name = path.basename(source.name).replace(/\.(?:gz|gzip)$/i, '') || 'content';
+async function unpackSingleFile(
+  source: FileSource,
+  chunks: AsyncIterable<Buffer>,
+  room: UnpackDirectory,
+): Promise<void> {
+  const name = path.basename(source.name).replace(/\.(?:gz|gzip|zlib|Z)(?:\.final)?$/i, '') || 'content';
   const sink = room.open({ name, kind: 'file', size: 0, modifiedMs: null });
-  for await (const chunk of readGzip(source).chunks) sink.write(chunk);
+  for await (const chunk of chunks) sink.write(chunk);
   sink.end();
 }

@@ -174,6 +174,7 @@ export function describeState(
           ? 'after'
           : 'before',
     missing: last > index ? { from: index + 1, to: last } : null,
+    ...(snapshot.report.leftOut && { leftOut: snapshot.report.leftOut }),
   };
 }
 

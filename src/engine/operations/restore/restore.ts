@@ -28,6 +28,7 @@ import { Room } from '../../system/room.ts';
 import { followLink } from '../install/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../replay/plan.ts';
 import { ageFindings, requireRecordedAge } from '../snapshot/age.ts';
+import { warnOfIncrements } from '../../model/increments.ts';
 import { openSnapshot, verifyOne } from '../snapshot/one-snapshot.ts';
 
 /** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
@@ -194,6 +195,7 @@ export function restoreFindings({ kubernetes, alarms, snapshot }: RestoreReport)
     ...keptAlarmFindings(alarms),
     ...ageFindings([snapshot], Date.now()),
     ...unconfirmedFindings(snapshot),
+    ...warnOfIncrements(snapshot.leftOut),
   ];
 }
 

@@ -5,7 +5,7 @@ import type { MemberReport } from '../../model/member-report.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { FileSource, isFile } from '../../system/file-source.ts';
 import { type SnapshotRow, toRows } from './cadence.ts';
-import { verifySnapshotPath } from './index.ts';
+import { noteIncrements, verifySnapshotPath } from './index.ts';
 import type { VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { readZipDirectory } from '../../formats/archives/zip.ts';
 import { unlessThrown } from '../../system/or-else.ts';
@@ -42,7 +42,10 @@ export async function listBackups(
   nowMs: number,
   options: VerifyOptions = {},
 ): Promise<{ rows: SnapshotRow[]; findings: Finding[] } | null> {
-  const verification = await unlessRejected(UnknownStoreError, verifySnapshotPath(target, options));
+  const verification = await unlessRejected(
+    UnknownStoreError,
+    verifySnapshotPath(target, { ...options, listsIncrements: true }),
+  );
   if (verification === null) return null;
   const timeOf = ({ takenAt, fileTime }: SnapshotFileReport): string => takenAt ?? fileTime ?? '';
   // File times only show the order of copying, so the index decides first if any snapshot lacks its own time.
@@ -54,7 +57,7 @@ export async function listBackups(
     ...report,
     file: path.relative(target, report.path) || path.basename(report.path),
   }));
-  return { rows: toRows(null, named, nowMs), findings: verification.findings };
+  return { rows: toRows(null, named, nowMs), findings: [...verification.findings, ...noteIncrements(reports)] };
 }
 
 /**

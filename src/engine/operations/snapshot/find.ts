@@ -22,7 +22,7 @@ import { isText } from './stranger.ts';
 
 /** Backups without an extension, as k3s and cron jobs name them: `etcd-snapshot-cp1-1643147887`, `backup-2026-12-18`. */
 const BACKUP_NAME = /^[^.]*(?:snapshot|backup|[-_]\d{8,})[^.]*$/i;
-const PACKED_ENDING = /\.(?:gz|zip|tgz|tar)$/i;
+const PACKED_ENDING = /\.(?:gz|zip|tgz|tar|zlib|Z|final)$/i;
 
 /** What the content of a file shows. At most one of `type` and `packed` is set. */
 interface Identified {
@@ -43,13 +43,19 @@ export async function isSnapshotPath(file: string): Promise<boolean> {
 export class SnapshotFinder {
   private readonly types: readonly SnapshotFileType[];
 
-  private constructor(readonly readers: readonly SnapshotReader[]) {
+  private constructor(
+    readonly readers: readonly SnapshotReader[],
+    private readonly listsIncrements: boolean,
+  ) {
     this.types = readers.flatMap(({ files }) => files);
   }
 
-  static async load(): Promise<SnapshotFinder> {
+  static async load({ listsIncrements = false } = {}): Promise<SnapshotFinder> {
     const described = new Set(STORES.flatMap(({ snapshots }) => snapshots ?? []));
-    return new SnapshotFinder(await Promise.all([...described].map((snapshots) => snapshots.loadReader())));
+    return new SnapshotFinder(
+      await Promise.all([...described].map((snapshots) => snapshots.loadReader())),
+      listsIncrements,
+    );
   }
 
   identify(source: FileSource): Identified {
@@ -72,7 +78,7 @@ export class SnapshotFinder {
 
   /** The snapshots that a server keeps in a directory or, if there are none, the backup files in it. */
   findInDirectory(directory: string, findings: Finding[]): SnapshotLocation[] {
-    const kept = this.readers.flatMap((reader) => reader.find(directory, findings));
+    const kept = this.findKept(directory, findings);
     if (kept.some(({ looseFiles }) => looseFiles === undefined)) return kept;
     if (kept.length > 0) {
       const beside = listDirectory(directory).filter(
@@ -94,7 +100,7 @@ export class SnapshotFinder {
     const [only] = files;
     if (files.length === 1 && only !== undefined)
       return [{ path: path.join(directory, only), name: path.basename(only) }];
-    const kept = this.readers.flatMap((reader) => reader.find(directory, findings));
+    const kept = this.findKept(directory, findings);
     return kept.length > 0 ? kept : this.selectBackups(directory, files, findings);
   }
 
@@ -112,6 +118,15 @@ export class SnapshotFinder {
     );
   }
 
+  private findKept(directory: string, findings: Finding[]): SnapshotLocation[] {
+    const kept = this.readers.flatMap((reader) => reader.find(directory, findings));
+    return kept.filter(({ name }) => this.listsIncrements || !this.isNamedAsIncrement(name));
+  }
+
+  isNamedAsIncrement(name: string): boolean {
+    return this.types.some((type) => type.isIncrement === true && type.matchName(name) !== null);
+  }
+
   private bestMatch(test: (type: SnapshotFileType) => Match): { type: SnapshotFileType; match: Match } | null {
     const matches = this.types.map((type) => ({ type, match: test(type) }));
     return matches.find(({ match }) => match === 'certain') ?? matches.find(({ match }) => match !== null) ?? null;
@@ -123,7 +138,7 @@ export class SnapshotFinder {
     const others: string[] = [];
     for (const name of names) {
       const location = { path: path.join(directory, name), name };
-      if (isDirectory(location.path)) continue;
+      if (isDirectory(location.path) || (!this.listsIncrements && this.isNamedAsIncrement(name))) continue;
       if (this.looksLikeSnapshot(location)) found.push(location);
       else others.push(name);
       if (found.length === MAX_SNAPSHOTS) break;
@@ -135,8 +150,8 @@ export class SnapshotFinder {
   /** A file that only has the name of a snapshot counts too, because it is probably a backup that went wrong. */
   private looksLikeSnapshot(location: SnapshotLocation): boolean {
     const name = path.basename(location.name);
-    if (/\.(?:snap|db)$/.test(name)) return true;
-    const isNamed = BACKUP_NAME.test(name.replace(PACKED_ENDING, ''));
+    if (/\.(?:snap|db)$/.test(name) || this.isNamedAsIncrement(name)) return true;
+    const isNamed = BACKUP_NAME.test(name.replace(/\.final$/, '').replace(PACKED_ENDING, ''));
     try {
       using source = FileSource.open(location.path, location.name);
       const { signature, type, packed } = this.identify(source);

@@ -3,9 +3,10 @@ import path from 'node:path';
 import { blankReport, CheckList, concluded, type Verified } from '../../disk/snapshots/check-list.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import type { SnapshotLocation, VerifyOptions } from '../../disk/snapshots/reader.ts';
-import { CorruptDataError, UnknownStoreError, UnreadableError } from '../../errors.ts';
+import { CorruptDataError, UnknownStoreError, UnreadableError, UsageError } from '../../errors.ts';
 import { type Packing, unpack, type UnpackDirectory } from '../../formats/archives/unpack.ts';
 import type { Finding } from '../../model/finding.ts';
+import { describeIncrements, sumIncrements, warnOfIncrements } from '../../model/increments.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { openInsideArchive } from '../../sites/paths/archive.ts';
 import { FileSource, isDirectory, isFile } from '../../system/file-source.ts';
@@ -17,6 +18,9 @@ import { describeUnrecognised } from './stranger.ts';
 
 /** Backups are often compressed twice, by different programs. More layers than this suggest a decompression bomb. */
 export const MAX_LAYERS = 3;
+
+/** A file with such a name is meant to be in a format that is known, so any other content is damage. */
+const SNAPSHOT_NAME = /\.(?:snap|db)(?:\.(?:gz|gzip|zip|tgz|tar))*$/i;
 
 export interface Verification {
   reports: SnapshotFileReport[];
@@ -42,7 +46,7 @@ type Context = VerifyOptions & {
 export async function verifySnapshotPath(target: string, options: VerifyOptions = {}): Promise<Verification> {
   using unpacked = options.makeRoom === undefined ? null : await openInsideArchive(target);
   if (unpacked !== null) return withPaths(await verifySnapshotPath(unpacked.path, options), unpacked.path, target);
-  const finder = await SnapshotFinder.load();
+  const finder = await SnapshotFinder.load(options);
   const findings: Finding[] = [];
   checkReadable(target);
   const locations = isDirectory(target)
@@ -57,6 +61,14 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
     const found = await verifyLocation(location, locations.length > 1, { ...options, finder, layer: 0, mayBeOther });
     if (found.length === 0) others.push(location.name);
     for (const snapshot of found) {
+      const { increment } = snapshot.report;
+      if (increment !== undefined && options.listsIncrements !== true) {
+        if (locations.length > 1) continue;
+        throw new UsageError(
+          `${target} is no snapshot. It holds only ${describeIncrements(increment)}`,
+          `Name the full snapshot before it. To apply the later changes too, use ${increment.restoreWith}`,
+        );
+      }
       reports.push(withFileTime(snapshot.report, location.path));
       origins.set(snapshot.report.path, snapshot.origin ?? {});
       findings.push(...snapshot.findings);
@@ -65,6 +77,13 @@ export async function verifySnapshotPath(target: string, options: VerifyOptions 
   if (others.length > 0 && reports.length === 0) throw noSnapshot(target);
   if (others.length > 0) findings.push(skippedFiles(others));
   return { reports, findings, origins };
+}
+
+/** One note for a listing: on the incremental backups in it, or else on those after its newest snapshot. */
+export function noteIncrements(reports: readonly SnapshotFileReport[]): Finding[] {
+  const listed = sumIncrements(reports.flatMap(({ increment }) => increment ?? []));
+  const [newest] = reports.toSorted((a, b) => (b.state?.revision ?? 0) - (a.state?.revision ?? 0));
+  return warnOfIncrements(listed ?? newest?.leftOut, 'a restore by this tool does not apply');
 }
 
 function noSnapshot(target: string): UnknownStoreError {
@@ -106,7 +125,8 @@ async function verifyLocation(location: SnapshotLocation, isOneOfMany: boolean, 
   if (verifyDirectory !== undefined) return [verifyDirectory(file, name, context)];
   try {
     using source = FileSource.open(file, name);
-    return await verifyFile(source, file, context);
+    const found = await verifyFile(source, file, context);
+    return found.map((verified) => withLeftOut(verified, file, context));
   } catch (error) {
     // One unreadable file in a directory must not hide the others.
     if (!(error instanceof UnreadableError) || !(isOneOfMany || isFile(file))) throw error;
@@ -114,6 +134,12 @@ async function verifyLocation(location: SnapshotLocation, isOneOfMany: boolean, 
     list.fail('readable', error.problem, null, { fix: error.hint });
     return [concluded(blankReport(file, context.finder.formatByName(name), 0), list)];
   }
+}
+
+function withLeftOut(verified: Verified, file: string, { finder }: Context): Verified {
+  const { report } = verified;
+  const [leftOut] = finder.readers.flatMap(({ findIncrements }) => findIncrements?.(file, report) ?? []);
+  return leftOut === undefined ? verified : { ...verified, report: { ...report, leftOut } };
 }
 
 async function verifyFile(source: FileSource, file: string, context: Context): Promise<Verified[]> {
@@ -152,7 +178,8 @@ async function verifyUnrecognised(
   else if (other?.isWrong === true) list.fail('format', other.detail, 0, { fix: other.fix });
   else if (other !== null) list.unknown('format', other.detail, other.fix);
   else if (named?.match === 'certain') return named.type.verify(source, file, context);
-  else list.fail('format', 'begins like no snapshot this tool knows', 0);
+  else if (SNAPSHOT_NAME.test(source.name)) list.fail('format', 'begins like no snapshot this tool knows', 0);
+  else list.unknown('format', 'is in no format that this tool knows', 'Check it with the program that wrote it');
   return concluded(blankReport(file, named?.type.format ?? 'unknown', source.size), list);
 }
 
@@ -179,7 +206,8 @@ async function verifyPacked(source: FileSource, file: string, packing: Packing, 
     return conclude(finder.formatByName(source.name.replace(/\.(?:gz|gzip|zip)$/i, '')));
   }
   using unpacked = room;
-  if (context.mayBeOther === true && packing !== 'gzip' && !finder.holdsSnapshot(unpacked)) return [];
+  if (context.mayBeOther === true && ['zip', 'tar', 'tar.gz'].includes(packing) && !finder.holdsSnapshot(unpacked))
+    return [];
   const findings: Finding[] = [];
   const locations = finder.findInArchive(unpacked, findings);
   if (locations.length === 0) {

@@ -18,6 +18,7 @@ const PACKERS: readonly { magic: string; name: string; how: string }[] = [
   { magic: 'fd377a585a00', name: 'xz', how: 'xz -d' },
   { magic: '425a68', name: 'bzip2', how: 'bzip2 -d' },
   { magic: '04224d18', name: 'LZ4', how: 'lz4 -d' },
+  { magic: '1f9d', name: 'compress', how: 'uncompress' },
   { magic: '377abcaf271c', name: '7-Zip', how: '7z x' },
 ];
 const CIPHERS: readonly { begins: string; name: string }[] = [

@@ -9,7 +9,7 @@ import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { checkAgainst, type ComparedMember, entriesPast } from './against.ts';
 import { type AgeLimits, judgeAge } from './age.ts';
 import { withCheck } from '../../disk/snapshots/check-list.ts';
-import { verifySnapshotPath, type Verification } from './index.ts';
+import { noteIncrements, verifySnapshotPath, type Verification } from './index.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
 import { commandText } from '../../model/command.ts';
 import { loadReaders, SNAPSHOT_FORMATS } from '../../products/index.ts';
@@ -46,13 +46,14 @@ export async function verifyAll(paths: readonly string[], options: VerifyAllOpti
       },
     );
     // A recent file that is not a snapshot must not hide that the backups have stopped.
-    const known = placed.filter(({ format }) => format !== 'unknown');
+    const known = placed.filter(({ format, increment }) => format !== 'unknown' && increment === undefined);
     const aged = judgeAge(known, target, options, options.nowMs ?? Date.now());
     all.reports.push(...placed);
     all.findings.push(...findings, ...aged.findings);
     all.tooOld ||= aged.isTooOld;
     all.isAgeUnproven ||= aged.isUnproven;
   }
+  all.findings.push(...noteIncrements(all.reports));
   return all;
 }
 
@@ -61,11 +62,14 @@ async function verifyOne(target: string, options: VerifyAllOptions): Promise<Ver
   const { reports, findings, origins } = await verifySnapshotPath(target, {
     ...options,
     readsOrigin: against !== undefined,
+    listsIncrements: true,
   });
   const placed =
     against === undefined
       ? await compareWithEnclosingMember(reports, target, findings)
-      : reports.map((report) => compareWithMember(report, origins?.get(report.path) ?? {}, against, findings));
+      : reports.map((report) =>
+          report.increment ? report : compareWithMember(report, origins?.get(report.path) ?? {}, against, findings),
+        );
   return { reports: placed, findings };
 }
 

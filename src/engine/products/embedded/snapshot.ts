@@ -17,6 +17,8 @@ import {
   type SnapshotReader,
   type VerifyOptions,
 } from '../../disk/snapshots/reader.ts';
+import { decodeKey, splitKey, UsageCounter } from '../../disk/snapshots/usage.ts';
+import type { UsageRow } from '../../model/snapshot-file.ts';
 import { commandText } from '../../model/command.ts';
 
 type Part = Verified['report']['parts'][number];
@@ -25,6 +27,7 @@ interface KeyCount {
   readonly keys: number;
   readonly revision: number;
   readonly parts: Part[];
+  readonly usage: UsageRow[] | undefined;
 }
 
 /** The most kinds of rows that are counted separately. No state machine has this many. */
@@ -50,6 +53,7 @@ export const nativeSnapshotReader: SnapshotReader = {
     ['.', 'snapshots'].map((folder) => listSnapshots(directory, folder)).find((found) => found.length > 0) ?? [],
   verifyArchive: null,
   addTime: null,
+  findIncrements: null,
   async markUnconfirmed(file) {
     using source = FileSource.open(file);
     if (!isNativeSnapshot(source)) return;
@@ -141,6 +145,7 @@ function describeSnapshot(manifest: SnapshotManifest, keys: KeyCount | null) {
     confState: { voters: votersOf(configuration), learners: learnersOf(configuration) },
     peerAddresses: Object.fromEntries(configuration.members.map(({ id, address }) => [id, [address]])),
     parts: keys?.parts ?? [],
+    ...(keys?.usage && { usage: keys.usage }),
     state: { revision: keys?.revision ?? null, keys: keys?.keys ?? null, hash: manifest.stateHash },
     formatVersion: manifest.version,
     takenAt: new Date(Math.min(manifest.takenAtMs, 253_402_300_799_999)).toISOString(),
@@ -157,10 +162,11 @@ async function countKeys(
   source: FileSource,
   manifest: SnapshotManifest,
   list: CheckList,
-  { depth, records, keys: keyring }: VerifyOptions,
+  { depth, records, keys: keyring, countsUsage }: VerifyOptions,
 ): Promise<KeyCount | null> {
   const hash = KvStateHash.empty();
   const parts = new Map<string, Part>();
+  const usage = countsUsage === true ? new UsageCounter() : undefined;
   const isTrial = depth === 'restore';
   let [keys, sessions, revision] = [0, 0, 0];
   try {
@@ -173,6 +179,7 @@ async function countKeys(
       else sessions++;
       if (manifest.machine !== 'kv')
         countRow(parts, of === 'pairs' ? kindOfRow(manifest, pair.key) : 'session answer', record);
+      if (usage !== undefined) countUsage(usage, of, pair.key, record);
       revision = Math.max(revision, pair.revision);
     }
   } catch (error) {
@@ -197,7 +204,13 @@ async function countKeys(
       chunkOffset(0),
     );
   if (manifest.machine === 'kv') parts.set('keys', { type: 'keys', count: keys, bytes: manifest.bytes });
-  return { keys, revision, parts: [...parts.values()] };
+  return { keys, revision, parts: [...parts.values()], usage: usage?.end() };
+}
+
+/** The key of an answer is the id of a client's session. */
+function countUsage(usage: UsageCounter, of: string, key: Uint8Array, record: Uint8Array): void {
+  if (of === 'pairs') usage.add('keys', splitKey(decodeKey(key)), record.length);
+  else usage.add('session answers', [], record.length);
 }
 
 /** The keys of the jobs, config and registry machines start with the kind of row, such as `job/` or `instance/`. */

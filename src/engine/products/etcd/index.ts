@@ -49,6 +49,7 @@ const store: Store = {
   snapshots: {
     formats: {
       'etcd-db': { product: 'etcd', isKeptByServer: false },
+      'etcd-incremental': { product: 'etcd', isKeptByServer: false },
       'etcd-snap': { product: 'etcd', isKeptByServer: true },
     },
     // etcd 3.6 lowered the default of --snapshot-count. The value that a server was started with is not in its data.

@@ -11,6 +11,8 @@ import { openHost, transportOf } from '../transports.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { cannotWrite } from '../../system/new-file.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../../system/not-data.ts';
+import { noteNeighbours } from '../../system/neighbours.ts';
+import { mayHaveIncrements } from '../../model/increments.ts';
 import { noteLockedCopy } from '../../system/proc.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { Room } from '../../system/room.ts';
@@ -146,10 +148,19 @@ export async function fetchCopy(place: HostPath): Promise<string> {
     const { directory } = await unpackArchive(archive, shown(place), { mayBeEmpty: true });
     const copy = end.stderr.startsWith('file\n') ? path.join(directory, name) : directory;
     for (const [below, lock] of end.locked) noteLockedCopy(path.join(copy, below), lock);
+    if (copy !== directory && mayHaveIncrements(name))
+      noteNeighbours(copy, await listFolder(place, path.posix.dirname(target)));
     return copy;
   } finally {
     fs.rmSync(archive, { force: true });
   }
+}
+
+async function listFolder(place: HostPath, folder: string): Promise<string[]> {
+  const { stdout } = await asUserThenRoot(place, 'read', (asLoginUser) =>
+    hostOf(place).run(shellScript('sites/paths/shell/list-backups.sh'), [folder], { asLoginUser, timeoutMs: IDLE_MS }),
+  );
+  return stdout.split('\n');
 }
 
 async function download(

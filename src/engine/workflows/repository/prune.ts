@@ -28,6 +28,7 @@ import { listSpentHistory } from './prune-history.ts';
 import { readStored } from './read-log.ts';
 import { EXPIRED, type Expired, REFUSAL, SNAPSHOTS, thinnedName, withoutSuffix } from './record.ts';
 import { readReplaceable, removeOldVersions, writeReplaceable } from './replaceable.ts';
+import { removeOldTrials } from './shipping/try-bucket.ts';
 import { toLastingName } from './segment.ts';
 import { checkStoredSnapshot, findDamage } from './verify.ts';
 
@@ -207,6 +208,7 @@ async function tidyUp(store: ObjectStore, catalog: Catalog, { kept }: PrunePlan,
   if (store.isBucket !== true) return result;
   // Only a bucket has to pass deleted objects in its listings, or refuses to replace an object.
   await unlessFailed(recordCleared(store, catalog, cleared));
+  await unlessFailed(removeOldTrials(store));
   for (const name of [EXPIRED.name, REFUSAL.name, ...[...TASKS, 'omitted'].map((task) => `tasks/${task}.json`)])
     await unlessFailed(removeOldVersions(store, name));
   return result;

@@ -7,6 +7,7 @@ import { readEncryptionKeys } from '../disk/db/encrypted-values.ts';
 import { decodeRevision, userKeyOf } from '../disk/db/key-value.ts';
 import { FileSha256 } from '../../../system/file-sha256.ts';
 import type { FileSource } from '../../../system/file-source.ts';
+import { KeyUsage, readKeyUsage } from './usage.ts';
 import { isMarkedUnconfirmed, readStamp } from './stamp.ts';
 import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
 import type { RecordSink, VerifyOptions } from '../../../disk/snapshots/reader.ts';
@@ -52,7 +53,7 @@ export function verifyEtcdDbFile(source: FileSource, path: string, options: Veri
  */
 function timeInName({ name, mtimeMs }: FileSource): string | null {
   const base = name.slice(name.lastIndexOf('/') + 1);
-  const seconds = /-(\d{10})(?:\.(?:db|gz|zip))*$/.exec(base)?.[1];
+  const seconds = /-(\d{10})(?:\.(?:db|gz|zip|zlib|Z|final))*$/.exec(base)?.[1];
   const [, year, month, day, ...time] = /(\d{4})-?(\d\d)-?(\d\d)T(\d\d)[-:]?(\d\d)[-:]?(\d\d)Z/.exec(base) ?? [];
   const ms = seconds === undefined ? Date.parse(`${year}-${month}-${day}T${time.join(':')}Z`) : Number(seconds) * 1000;
   return ms <= mtimeMs + NAMED_LATER_MS ? new Date(Math.min(ms, mtimeMs)).toISOString() : null;
@@ -80,25 +81,32 @@ function checkHash(list: CheckList, source: FileSource, sha256: FileSha256, prog
 
 type Image = Pick<
   SnapshotFileReport,
-  'term' | 'index' | 'confState' | 'peerAddresses' | 'parts' | 'state' | 'formatVersion' | 'needs'
+  'term' | 'index' | 'confState' | 'peerAddresses' | 'parts' | 'usage' | 'state' | 'formatVersion' | 'needs'
 >;
 
 function readImage(
   list: CheckList,
   source: FileSource,
-  { progress, depth, records, readsOrigin, skipsContent }: VerifyOptions,
+  { progress, depth, records, readsOrigin, skipsContent, countsUsage }: VerifyOptions,
 ): Partial<Image> & { origin?: SnapshotOrigin } {
   try {
-    const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', progress });
+    const usage = countsUsage === true ? new KeyUsage() : undefined;
+    const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', progress, onRow: usage?.add });
     const problem = firstProblem(db);
     if (skipsContent === true && problem === null)
       return { term: db.term, index: db.consistentIndex, formatVersion: db.storageVersion ?? db.clusterVersion };
-    if (problem === null) list.pass('pages', `all pages reachable, none twice; bolt transaction ${db.bolt.txid}`);
-    else list.fail('pages', problem.message, problem.byteOffset);
-    if (depth === 'restore' && problem === null) tryRestore(db, list);
-    if (records !== undefined && problem === null) emitKeys(BoltFile.open(source), records);
-    if (readsOrigin !== true || problem !== null) return describeImage(db, list);
-    return { ...describeImage(db, list), origin: readOrigin(db) };
+    if (problem !== null) {
+      list.fail('pages', problem.message, problem.byteOffset);
+      return describeImage(db, list);
+    }
+    list.pass('pages', `all pages reachable, none twice; bolt transaction ${db.bolt.txid}`);
+    if (depth === 'restore') tryRestore(db, list);
+    if (records !== undefined) emitKeys(BoltFile.open(source), records);
+    return {
+      ...describeImage(db, list),
+      ...(usage && { usage: db.scan === null ? readKeyUsage(db.bolt) : usage.end() }),
+      ...(readsOrigin === true && { origin: readOrigin(db) }),
+    };
   } catch (error) {
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('pages', error.problem, error.byteOffset);

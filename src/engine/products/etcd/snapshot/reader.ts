@@ -7,6 +7,7 @@ import {
 } from '../../../disk/snapshots/reader.ts';
 import { type FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
 import { verifyEtcdDbFile } from './db-file.ts';
+import { findInLayout, findLaterIncrements, incrementType } from './increments.ts';
 import { markUnconfirmed, withStamp } from './stamp.ts';
 import { readBucketNames } from '../../../disk/snapshots/origin.ts';
 import { parseSnapName, readSnapFile } from '../disk/snap-file.ts';
@@ -32,14 +33,18 @@ export const etcdSnapshotReader: SnapshotReader = {
       isBackup: () => true,
       verify: verifyEtcdSnap,
     },
+    incrementType,
   ],
   // k3s and RKE2 keep their backups there.
   folders: ['db/snapshots', 'server/db/snapshots'],
   find: (directory) =>
-    SNAP_FOLDERS.map((folder) => listSnapFiles(directory, folder)).find((found) => found.length > 0) ?? [],
+    SNAP_FOLDERS.map((folder) => listSnapFiles(directory, folder)).find((found) => found.length > 0) ??
+    findInLayout(directory),
   verifyArchive: null,
   addTime: withStamp,
   markUnconfirmed,
+  findIncrements: (file, { format, state }) =>
+    format === 'etcd-db' && state?.revision != null ? findLaterIncrements(file, state.revision) : null,
 };
 
 /** A bbolt file that cannot be opened is treated as etcd's, because those checks report where it is broken. */

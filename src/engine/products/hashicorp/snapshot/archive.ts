@@ -106,7 +106,7 @@ export function verifyUnpacked(directory: string, name: string, options: VerifyO
 
 function openSink(name: string, contents: Contents, options: VerifyOptions, sampleSink?: VaultSampleSink): EntrySink {
   if (name !== 'state.bin') return smallSink(name, contents);
-  return stateSink(contents, new StateCounter(options.depth, options.records ?? sampleSink));
+  return stateSink(contents, new StateCounter(options.depth, options.records ?? sampleSink, options.countsUsage));
 }
 
 function checkContents(
@@ -124,6 +124,7 @@ function checkContents(
   const origin = format === 'vault-archive' && sampleSink !== undefined ? vaultOrigin(sampleSink) : {};
   const report = { ...blankReport(path, format, source.size), ...(meta && metaFields(meta)) };
   report.parts = contents.state?.parts ?? [];
+  if (contents.state?.usage !== undefined) report.usage = contents.state.usage;
   if (contents.state?.fork !== undefined) report.fork = contents.state.fork;
   if (contents.state?.needs?.length) report.needs = contents.state.needs;
   report.formatVersion = contentVersion(contents.state, meta);

@@ -48,6 +48,7 @@ function positionInName(id: string): { term: number | null; index: number | null
 function contentFields(content: StateContent | null, meta: SnapshotMeta | null) {
   return {
     parts: content?.parts ?? [],
+    ...(content?.usage && { usage: content.usage }),
     ...(content?.needs?.length ? { needs: content.needs } : {}),
     formatVersion: contentVersion(content, meta),
   };
@@ -63,7 +64,7 @@ function readState(list: CheckList, directory: string, name: string, options: Ve
   try {
     using source = FileSource.open(path.join(directory, 'state.bin'), `${name}/state.bin`);
     const crc = new Crc64();
-    const counter = new StateCounter(options.depth, options.records);
+    const counter = new StateCounter(options.depth, options.records, options.countsUsage);
     let done = 0;
     for (const chunk of source.chunks()) {
       crc.update(chunk);

@@ -1,4 +1,4 @@
-import type { SnapshotNeed } from '../../../model/snapshot-file.ts';
+import type { SnapshotNeed, UsageRow } from '../../../model/snapshot-file.ts';
 
 /** The result of a trial restore. `ok` is null if it could not be tried. */
 export interface TrialResult {
@@ -20,6 +20,7 @@ export interface Part {
 export interface StateContent {
   kind: 'consul' | 'nomad' | 'vault' | 'json' | 'opaque';
   parts: Part[];
+  usage?: UsageRow[];
   /** The index that the content records, or null. */
   lastIndex: number | null;
   /** A version inside the content (JSON); null when it has none. */

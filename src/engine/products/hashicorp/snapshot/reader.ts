@@ -5,6 +5,7 @@ import {
   type SnapshotFileType,
   type SnapshotLocation,
   type SnapshotReader,
+  type VerifyOptions,
 } from '../../../disk/snapshots/reader.ts';
 import { readBucketNames } from '../../../disk/snapshots/origin.ts';
 import { commandText } from '../../../model/command.ts';
@@ -15,6 +16,7 @@ import { unpackedFiles, verifyArchive, verifyUnpacked } from './archive.ts';
 import { verifyFileSnapshot, isRqliteSnapshot, verifyRqliteSnapshot } from './file-snapshot.ts';
 import { SNAPSHOT_NAME } from './name.ts';
 import { CorruptDataError } from '../../../errors.ts';
+import { readVaultUsage } from './usage.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
 import { describeServers } from './snapshot-meta.ts';
 import { checkVaultPages } from '../disk/vault-pages.ts';
@@ -40,6 +42,7 @@ export const hashicorpSnapshotReader: SnapshotReader = {
   verifyArchive,
   addTime: null,
   markUnconfirmed: null,
+  findIncrements: null,
 };
 
 /** Each program names its bbolt files as it likes, so they are told apart by their buckets. */
@@ -127,10 +130,11 @@ function indexInName(directory: string): number {
  * Verifies Vault's `vault.db`, which takes the place of its snapshots. bbolt pages have no checksums, so a file with a
  * sound structure is still unverifiable.
  */
-function verifyVaultState(source: FileSource, target: string): Verified {
+function verifyVaultState(source: FileSource, target: string, { countsUsage }: VerifyOptions): Verified {
   const list = new CheckList(source.name);
   const state = readVaultState(path.dirname(target), path.basename(target));
   for (const { byteOffset, problem } of findPageProblems(source)) list.fail('pages', problem, byteOffset);
+  const usage = countsUsage === true && list.checks.length === 0 ? { usage: readVaultUsage(source) } : {};
   if (list.checks.length === 0) list.pass('pages', 'all pages reachable, none twice');
   if (state === null)
     list.unknown(
@@ -145,7 +149,7 @@ function verifyVaultState(source: FileSource, target: string): Verified {
   );
   const { term = null, index = null, servers = null } = state ?? {};
   return concluded(
-    { ...blankReport(target, 'vault-state', source.size), term, index, ...describeServers(servers) },
+    { ...blankReport(target, 'vault-state', source.size), term, index, ...describeServers(servers), ...usage },
     list,
   );
 }

@@ -2,6 +2,7 @@ import { decode } from '@msgpack/msgpack';
 import { MAX_TRIAL_BYTES, type RecordTrial } from './trial-restore.ts';
 import { KEY_RECORDS, NomadKeys } from './nomad-keys.ts';
 import type { Part, PartCounter, StateContent } from './part-counter.ts';
+import type { RecordUsage } from './usage.ts';
 import { CONSUL_TYPES } from '../disk/commands.ts';
 
 /** A header is a map of one or two fields; more than this is not one. */
@@ -27,12 +28,14 @@ export class RecordCounter implements PartCounter {
 
   private readonly keys = new NomadKeys();
   private isKey = false;
-  /** The present record, kept only for a trial restore or if it describes a key. */
+  private isNamed = false;
+  /** The present record, kept only for a trial restore, if it describes a key, or if it is counted by its name. */
   private body: Uint8Array[] = [];
 
   constructor(
     private readonly product: 'consul' | 'nomad',
     private readonly trial: RecordTrial | null = null,
+    private readonly usage?: RecordUsage,
   ) {
     this.skipper.begin();
   }
@@ -45,6 +48,7 @@ export class RecordCounter implements PartCounter {
       if (this.phase === 'type') {
         this.type = chunk[at++] as number;
         this.isKey = this.product === 'nomad' && KEY_RECORDS.has(NOMAD[this.type] ?? '');
+        this.isNamed = this.usage?.needsBody(recordTypeName(this.product, this.type)) === true;
         this.phase = 'body';
         this.skipper.begin();
         continue;
@@ -55,7 +59,7 @@ export class RecordCounter implements PartCounter {
         break;
       }
       if (this.phase === 'header') this.keepHeader(chunk.subarray(at, next));
-      else if (this.trial !== null || this.isKey) this.keepBody(chunk.subarray(at, next));
+      else if (this.trial !== null || this.isKey || this.isNamed) this.keepBody(chunk.subarray(at, next));
       at = next;
       if (this.skipper.done) this.finish(this.offset + at);
     }
@@ -76,6 +80,7 @@ export class RecordCounter implements PartCounter {
       formatVersion: null,
       problem: this.problem,
       needs: this.keys.needs(),
+      ...(this.usage && { usage: this.usage.counter.end() }),
     };
     return this.trial === null ? content : { ...content, trial: this.trial.end(content) };
   }
@@ -87,6 +92,8 @@ export class RecordCounter implements PartCounter {
       sum.bytes += end - this.recordStart;
       this.byType.set(this.type, sum);
       if (this.isKey) this.keys.read(Buffer.concat(this.body));
+      if (this.isNamed)
+        this.usage?.add(recordTypeName(this.product, this.type), this.wholeBody(), end - this.recordStart);
       if (this.trial !== null) this.tryRecord(this.trial, end - this.recordStart);
       this.body = [];
       this.recordStart = end;
@@ -104,7 +111,11 @@ export class RecordCounter implements PartCounter {
   private tryRecord(trial: RecordTrial, bytes: number): void {
     const name = recordTypeName(this.product, this.type);
     if (bytes > MAX_TRIAL_BYTES) trial.tooLarge(name, bytes);
-    else trial.record(name, this.body.length === 1 ? (this.body[0] as Uint8Array) : Buffer.concat(this.body));
+    else trial.record(name, this.wholeBody());
+  }
+
+  private wholeBody(): Uint8Array {
+    return this.body.length === 1 ? (this.body[0] as Uint8Array) : Buffer.concat(this.body);
   }
 
   private keepHeader(bytes: Uint8Array): void {

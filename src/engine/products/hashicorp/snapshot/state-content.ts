@@ -1,6 +1,8 @@
 import { JsonPartCounter } from './json-parts.ts';
 import { RecordCounter } from './record-counter.ts';
 import type { RecordSink, ContentDepth } from '../../../disk/snapshots/reader.ts';
+import { UsageCounter } from '../../../disk/snapshots/usage.ts';
+import { RecordUsage } from './usage.ts';
 import { StorageEntryCounter } from './vault-entries.ts';
 import { JsonTrial, RecordTrial } from './trial-restore.ts';
 import type { StateContent, PartCounter } from './part-counter.ts';
@@ -20,6 +22,7 @@ export class StateCounter implements PartCounter {
   constructor(
     private readonly depth: ContentDepth = 'count',
     private readonly records?: RecordSink,
+    private readonly countsUsage = false,
   ) {}
 
   write(chunk: Uint8Array): void {
@@ -38,17 +41,18 @@ export class StateCounter implements PartCounter {
   }
 
   private decide(): void {
-    this.counter = counterFor(this.head, this.depth, this.records);
+    this.counter = counterFor(this.head, this.depth, this.records, this.countsUsage ? new UsageCounter() : undefined);
     this.counter.write(this.head);
   }
 }
 
-function counterFor(head: Buffer, depth: ContentDepth, records?: RecordSink): PartCounter {
+function counterFor(head: Buffer, depth: ContentDepth, records?: RecordSink, usage?: UsageCounter): PartCounter {
   const restores = depth === 'restore';
-  if (head.subarray(0, CONSUL_HEADER.length).equals(CONSUL_HEADER))
-    return new RecordCounter('consul', restores ? new RecordTrial(records) : null);
-  if (head[0] === NOMAD_HEADER) return new RecordCounter('nomad', restores ? new RecordTrial(records) : null);
+  const countRecords = (product: 'consul' | 'nomad'): PartCounter =>
+    new RecordCounter(product, restores ? new RecordTrial(records) : null, usage && new RecordUsage(product, usage));
+  if (head.subarray(0, CONSUL_HEADER.length).equals(CONSUL_HEADER)) return countRecords('consul');
+  if (head[0] === NOMAD_HEADER) return countRecords('nomad');
   if (head.toString('latin1').trimStart().startsWith('{'))
     return new JsonPartCounter(restores ? new JsonTrial(records) : null);
-  return new StorageEntryCounter(records);
+  return new StorageEntryCounter(records, usage);
 }

@@ -1,8 +1,10 @@
 import type { RecordSink } from '../../../disk/snapshots/reader.ts';
+import type { UsageCounter } from '../../../disk/snapshots/usage.ts';
 import { ProtobufError, ProtobufReader } from '../../../formats/protobuf.ts';
 import { OPENBAO } from '../client.ts';
 import type { PartCounter, StateContent } from './part-counter.ts';
 import { MAX_TRIAL_BYTES } from './trial-restore.ts';
+import { countVaultEntry } from './usage.ts';
 import { OPENBAO_ROOT_KEY, SealSettings } from './vault-seal.ts';
 
 /** Field 1 of a StorageEntry (the key), length-delimited; every entry begins with it. */
@@ -89,10 +91,14 @@ export class StorageEntryCounter implements PartCounter {
   private readonly reader: StorageEntryReader;
   private fork: Pick<StateContent, 'fork'> = {};
 
-  constructor(records?: RecordSink) {
+  constructor(
+    records?: RecordSink,
+    private readonly usage?: UsageCounter,
+  ) {
     this.reader = new StorageEntryReader((key, value, whole) => {
       this.seal.read(key, value);
       if (key.length === OPENBAO_ROOT_KEY.length && OPENBAO_ROOT_KEY.equals(key)) this.fork = { fork: OPENBAO.name };
+      if (usage !== undefined) countVaultEntry(usage, key, whole.length);
       records?.put('StorageEntry', Buffer.from(key).toString('utf8'), Buffer.from(whole));
     });
   }
@@ -112,6 +118,7 @@ export class StorageEntryCounter implements PartCounter {
       formatVersion: null,
       problem,
       needs: this.seal.needs(),
+      ...(this.usage && { usage: this.usage.end() }),
       ...this.fork,
     };
   }

@@ -1,9 +1,10 @@
 import { RefusedError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
-import type { ObjectStore } from '../object-store.ts';
+import { type ObjectStore, removeAll } from '../object-store.ts';
 import { nameByTime } from '../record.ts';
 import { LOG, RECENT } from '../segment.ts';
 
+const FOLDERS = [LOG, RECENT].map((folder) => `${folder}/0-tried`);
 const CONTENT = Buffer.from('A shipper has tried this folder. This file may be deleted.\n');
 
 /**
@@ -11,7 +12,7 @@ const CONTENT = Buffer.from('A shipper has tried this folder. This file may be d
  * shipper has long been called ready. The names sort before every history. @throws {InspectorError}
  */
 export async function tryBucket(store: ObjectStore): Promise<void> {
-  const names = [LOG, RECENT].map((folder) => `${folder}/0-tried/${nameByTime(Date.now())}`);
+  const names = FOLDERS.map((folder) => `${folder}/${nameByTime(Date.now())}`);
   for (const name of names)
     await store.put(name, [CONTENT]).catch((error: unknown) => {
       if (!(error instanceof RefusedError)) throw error;
@@ -19,4 +20,11 @@ export async function tryBucket(store: ObjectStore): Promise<void> {
       throw new RefusedError(error.rule, `${name} cannot be stored: ${error.reason}`, hint);
     });
   await unlessFailed(store.remove(names));
+}
+
+/** Each start of a shipper that may not delete leaves two. */
+export async function removeOldTrials(store: ObjectStore): Promise<void> {
+  const names: string[] = [];
+  for (const folder of FOLDERS) for await (const { name } of store.list(folder)) names.push(name);
+  await removeAll(store, names);
 }

@@ -7,7 +7,7 @@ import type { FileSource } from '../../../../system/file-source.ts';
 import { checkBucketShapes } from './bucket-shapes.ts';
 import { DamageLog } from './damage-log.ts';
 import { currentRevision, readLastRevision, MvccReading, type MvccState, type Compaction } from './mvcc.ts';
-import { scanDb, type DbScan } from './scan.ts';
+import { scanDb, type DbScan, type ScanOptions } from './scan.ts';
 import { readSchema, type DbSchema } from './schema.ts';
 import { crc32c } from '../../../../system/crc32c.ts';
 import { type StoredConfState } from '../raft-messages.ts';
@@ -34,7 +34,7 @@ export interface EtcdDb extends Omit<DbSchema, 'compaction'> {
 
 export type PageFaults = ReadonlyMap<PageFault, PageProblem>;
 
-export interface EtcdDbOptions {
+export interface EtcdDbOptions extends Pick<ScanOptions, 'onRow'> {
   /** `log` skips everything that needs all pages: live keys, the hash and the structural check. */
   depth: 'log' | 'full';
   /** The revision to hash at, for comparing members. It must be between the compaction and the current revision. */
@@ -125,7 +125,8 @@ function scanIfIntact(bolt: BoltFile, compaction: Compaction, log: DamageLog, op
   try {
     const bucket = bolt.bucket('key');
     if (bucket === null) return null;
-    return scanDb(bolt, bucket, { compaction, lastMain: readLastRevision(bucket), progress: options.progress });
+    const { progress, onRow } = options;
+    return scanDb(bolt, bucket, { compaction, lastMain: readLastRevision(bucket), progress, onRow });
   } catch (error) {
     if (error instanceof CorruptDataError) return null; // the row-by-row reading reports it with its location
     throw error;

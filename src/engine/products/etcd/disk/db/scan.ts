@@ -32,6 +32,8 @@ export interface ScanOptions {
   /** Lets a row without a key follow the last one, at the revision of the compaction. The hashes leave that row out. */
   isRaised?: boolean;
   progress?: Progress | undefined;
+  /** Gets where the user key of each revision is, and the size of its row. */
+  onRow?: ((bytes: Buffer, from: number, to: number, rowBytes: number) => void) | undefined;
 }
 
 /**
@@ -122,6 +124,7 @@ class Scan implements ContentVisitor {
   private follow(bytes: Buffer, cells: LeafCells): boolean {
     const { keys, values, ends, count, view } = cells;
     const { span, generations } = this;
+    const { onRow } = this.options;
     if (this.ordinal + count > MAX_ORDINAL || generations.isFull) return false;
     for (let i = 0; i < count; i++) {
       const at = keys[i] as number;
@@ -140,6 +143,7 @@ class Scan implements ContentVisitor {
       if (valueAt < 0) return false;
       generations.add(view, span.from, span.to, main, isTombstone, this.ordinal++);
       this.encrypted.add(view, span, valueAt, end);
+      onRow?.(bytes, span.from, span.to, end - at);
       this.main = main;
       this.sub = sub;
     }
