@@ -2,7 +2,7 @@
 import type { UsageRow } from '../../model/snapshot-file.ts';
 
 /** At this many groups, the smaller half is forgotten. Their records still count for the groups above them. */
-const MAX_GROUPS = 40_000;
+const MAX_GROUPS = 10_000;
 const MAX_ROWS = 200;
 const MAX_DEPTH = 8;
 const MAX_KEY_BYTES = 512;
@@ -35,6 +35,8 @@ export class UsageCounter {
         child = new Group(group.hasForgotten || group.isLowerBound);
         (group.children ??= new Map()).set(step, child);
         this.groups++;
+        // Most groups that begin this late are soon forgotten, so they get no parts until their second record.
+        if (child.isLowerBound) depth = MAX_DEPTH - 1;
       }
       group = child;
     }

@@ -90,11 +90,11 @@ describe('what fills a snapshot', () => {
 
   it('finds a large prefix that begins after more names than it can hold, and keeps the totals exact', () => {
     const counter = new UsageCounter();
-    for (let at = 0; at < 60_000; at++) counter.add('keys', [at < 50_000 ? `${at}/` : 'late/'], 10);
+    for (let at = 0; at < 30_000; at++) counter.add('keys', [at < 20_000 ? `${at}/` : 'late/'], 10);
     const rows = counter.end();
     assert.ok(rows.length <= 200);
     assert.deepEqual(rows.slice(0, 2), [
-      { type: 'keys', prefix: '', depth: 0, count: 60_000, bytes: 600_000 },
+      { type: 'keys', prefix: '', depth: 0, count: 30_000, bytes: 300_000 },
       { type: 'keys', prefix: 'late/', depth: 1, count: 10_000, bytes: 100_000, isLowerBound: true },
     ]);
   });

@@ -5,6 +5,7 @@ import { refuseSpares } from '../../../cluster/spares.ts';
 import type { InspectorError } from '../../../errors.ts';
 import type { DrillRestore } from '../../../model/drill-record.ts';
 import { type Forecast, mergeForecasts } from '../../../model/forecast.ts';
+import { warnOfIncrements } from '../../../model/increments.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { RestorePlan } from '../../../model/restore-plan.ts';
 import { checkNewIdentity } from '../../../operations/rejoin/join.ts';
@@ -117,7 +118,10 @@ export async function previewRestore(request: RestoreRequest, named: Targets): P
   if (planned.obstacles.length > 0) return planned;
   const backup = await download(request, request.repo === undefined ? null : await openRepository(request.repo));
   const flaw = backup.flaw === null ? [] : [`The drill is going to fail, because ${backup.flaw}.`];
-  const risks = [...flaw, ...planned.plan.risks, ...describeNeeds(backup.snapshot)];
+  const leftOut = warnOfIncrements(backup.snapshot.leftOut, 'The drill does not apply').map(
+    ({ message }) => `${message}.`,
+  );
+  const risks = [...flaw, ...planned.plan.risks, ...leftOut, ...describeNeeds(backup.snapshot)];
   const plan = { ...planned.plan, snapshot: backup.stored, risks };
   if (planned.remains !== null) return { ...planned, plan };
   const unfit = await refuseBackup(planned.spares, backup.snapshot);
