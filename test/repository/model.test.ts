@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { STORE_KINDS } from './model/memory-store.ts';
 import { FIRST_SEEDS, PLANTED_FAULTS, PLANTED_NEGLECT } from './model/planted.ts';
 import { runSimulated } from './model/run-simulated.ts';
+import { FIRST_THINNING_SEED } from './model/steps.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
 const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 200];
@@ -20,6 +21,10 @@ describe('a backup repository, in random sequences on a simulated cluster', func
     const events = ['changes that a shipper has followed', 'times in doubt', 'times reached despite a wrong clock'];
     if (SEEDS === undefined) for (const name of events) assert.ok(counts[name]! > 20, name);
   });
+
+  if (SEEDS === undefined)
+    it('keeps its promises when prunes thin it out', async () =>
+      assert.deepEqual((await runSimulated(FIRST_THINNING_SEED, FIRST_THINNING_SEED + 200)).failures, []));
 
   for (const seed of SEEDS === undefined ? FAILED_SEEDS : [])
     it(`keeps its promises for seed ${seed}`, async () =>

@@ -5,7 +5,7 @@ import type { Finding } from '../../engine/model/finding.ts';
 import { describeIncrements } from '../../engine/model/increments.ts';
 import { escapeControl } from '../frame/escape.ts';
 import type { SnapshotFileReport, UsageRow } from '../../engine/model/snapshot-file.ts';
-import { capitals, findingLines, hang, head, paragraphs, rest, shortList, table } from './screen.ts';
+import { capitals, findingLines, hang, head, type Paragraph, paragraphs, rest, shortList, table } from './screen.ts';
 import type { Lines, Style } from './style.ts';
 import type { Column } from './table.ts';
 import { formatPosition } from './words.ts';
@@ -127,8 +127,7 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
       ['Voters', confState && `${confState.voters.join(' ') || '-'}${learners}`],
       ['Revision', state && `${state.revision ?? '-'}, ${state.keys ?? '-'} live keys, ${hash}`],
       ['Status', state?.statusHash ? `hash ${state.statusHash}, ${state.totalKeys ?? '-'} total keys` : null],
-      ['Changes', report.increment ? describeIncrements(report.increment) : null],
-      ['Left out', report.leftOut ? describeIncrements(report.leftOut) : null],
+      ...describeChanges(report),
       ['Needs', (report.needs ?? []).map(({ detail }) => detail)],
     ]);
     if (parts.length > 0)
@@ -138,13 +137,20 @@ export function* inspectScreen(reports: readonly SnapshotFileReport[], style: St
         { header: 'BYTES', cell: (part) => part.bytes, align: 'right' },
       ]);
     yield* rest(style, parts.length - SHOWN_PARTS);
-    yield* usageLines(report.usage ?? [], style);
+    yield* usageLines(report, style);
     yield* problemLines(report, style);
   }
 }
 
+function describeChanges({ increment, leftOut }: SnapshotFileReport): Paragraph[] {
+  return [
+    ['Changes', increment ? describeIncrements(increment) : null],
+    ['Left out', leftOut ? describeIncrements(leftOut) : null],
+  ];
+}
+
 /** Shows the rows with the largest share of the bytes or of the records, so each is below the one that includes it. */
-function* usageLines(rows: readonly UsageRow[], style: Style): Lines {
+function* usageLines({ usage: rows = [] }: SnapshotFileReport, style: Style): Lines {
   if (rows.length === 0) return;
   const total = (of: 'count' | 'bytes'): number => rows.reduce((sum, row) => sum + (row.depth === 0 ? row[of] : 0), 0);
   const [count, bytes] = [total('count'), total('bytes')];

@@ -413,7 +413,7 @@ class Judge {
   }
 
   /** Prune never shrinks what the retention promises. */
-  private async prune({ keep, share, failsAt, removesUnexplained }: StepOf<'prune'>): Promise<void> {
+  private async prune({ keep, share, failsAt, removesUnexplained, keepDaily }: StepOf<'prune'>): Promise<void> {
     const { world } = this;
     const first = share === undefined ? this.moments.length : Math.floor(share * this.moments.length);
     const period = this.hasWrongClock || removesUnexplained ? [] : this.moments.slice(first);
@@ -432,7 +432,7 @@ class Judge {
     };
     const before = await restoreAll();
     const keepWithinMs = share === undefined ? undefined : world.nowMs() - this.moments[first]!.atMs + world.slackMs;
-    await world.prune({ keep, keepWithinMs, removesUnexplained }, failsAt);
+    await world.prune({ keep, keepWithinMs, keepDaily, removesUnexplained }, failsAt);
     this.mustNameReplacement = false;
     this.wasDiscarded ||= removesUnexplained && this.lost.size > 0;
     for (const [at, keys] of (await restoreAll()).entries()) {

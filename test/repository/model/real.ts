@@ -181,10 +181,11 @@ export class RealWorld implements World {
     if (movesHost) await this.startShipper(0);
   }
 
-  async prune({ keep, keepWithinMs, removesUnexplained }: Retention): Promise<void> {
+  async prune({ keep, keepWithinMs, keepDaily, removesUnexplained }: Retention): Promise<void> {
     const { error } = await this.tool([
       ...['prune', '--execute', ...(removesUnexplained === true ? ['--remove-unexplained'] : [])],
       ...(keep === undefined ? [] : ['--keep', String(keep)]),
+      ...(keepDaily === undefined ? [] : ['--keep-daily', String(keepDaily)]),
       ...(keepWithinMs === undefined ? [] : ['--keep-within', `${keepWithinMs}ms`]),
     ]);
     assert.notEqual(error?.code, 'USAGE', JSON.stringify(error));

@@ -1,6 +1,8 @@
 import { chance } from '../../crash/recorded.ts';
 
 const DAY_MS = 86_400_000;
+/** The seeds below keep the sequences in which the planted faults show. */
+export const FIRST_THINNING_SEED = 10_101;
 
 /** A `share` is a number from 0 to 1, which chooses among whatever exists when the step is taken. */
 export type Step =
@@ -29,7 +31,14 @@ export type Step =
   | { kind: 'override' }
   | { kind: 'lose'; share: number; folder: 'snapshots' | 'log' }
   | { kind: 'put-back' }
-  | { kind: 'prune'; keep: number | undefined; share: number | undefined; failsAt: number; removesUnexplained: boolean }
+  | {
+      kind: 'prune';
+      keep: number | undefined;
+      share: number | undefined;
+      failsAt: number;
+      removesUnexplained: boolean;
+      keepDaily: number | undefined;
+    }
   | { kind: 'restore-before'; share: number };
 
 export function drawSteps(seed: number): Step[] {
@@ -64,6 +73,7 @@ export function drawSteps(seed: number): Step[] {
           share,
           failsAt: often(0.25) ? below(6) : Infinity,
           removesUnexplained: often(0.1),
+          keepDaily: seed >= FIRST_THINNING_SEED && seed % 2 === 1 ? 1 + (seed % 3) : undefined,
         };
       },
     ],

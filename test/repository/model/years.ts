@@ -177,14 +177,14 @@ class Years {
     this.sizes.push(sizes);
   }
 
-  /** Months differ in length, so a folder may hold the objects of one more event. Growth would add those of four. */
+  /** Months differ in length, and the oldest may hold a rewind, so a few more events fit. Growth would double a folder. */
   checkGrowth(): void {
     const full = 31 * MONTHS;
     const [early, late] = [this.sizes.slice(full, full + CYCLE_DAYS), this.sizes.slice(-CYCLE_DAYS)];
     const most = (days: Map<string, number>[], folder: string) => Math.max(...days.map((day) => day.get(folder) ?? 0));
     for (const folder of new Set(late.flatMap((day) => [...day.keys()]))) {
       const [before, after] = [most(early, folder), most(late, folder)];
-      assert.ok(after <= before + 2, `${folder} has grown from ${before} to ${after} objects`);
+      assert.ok(after <= 1.05 * before + 2, `${folder} has grown from ${before} to ${after} objects`);
       this.counts['objects when full'] = (this.counts['objects when full'] ?? 0) + before;
       this.counts['objects at the end'] = (this.counts['objects at the end'] ?? 0) + after;
     }
