@@ -24,7 +24,7 @@ describe('a backup repository, in random sequences on a simulated cluster', func
 
   if (SEEDS === undefined)
     it('keeps its promises when prunes thin it out', async () =>
-      assert.deepEqual((await runSimulated(FIRST_THINNING_SEED, FIRST_THINNING_SEED + 200)).failures, []));
+      assert.deepEqual((await runSimulated(FIRST_THINNING_SEED, FIRST_THINNING_SEED + 70)).failures, []));
 
   for (const seed of SEEDS === undefined ? FAILED_SEEDS : [])
     it(`keeps its promises for seed ${seed}`, async () =>
