@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import { STORE_KINDS } from './model/memory-store.ts';
 import { FIRST_SEEDS, PLANTED_FAULTS, PLANTED_NEGLECT } from './model/planted.ts';
 import { runSimulated } from './model/run-simulated.ts';
+import { FIRST_THINNING_SEED } from './model/steps.ts';
 
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
 const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 200];
@@ -19,6 +21,10 @@ describe('a backup repository, in random sequences on a simulated cluster', func
     const events = ['changes that a shipper has followed', 'times in doubt', 'times reached despite a wrong clock'];
     if (SEEDS === undefined) for (const name of events) assert.ok(counts[name]! > 20, name);
   });
+
+  if (SEEDS === undefined)
+    it('keeps its promises when prunes thin it out', async () =>
+      assert.deepEqual((await runSimulated(FIRST_THINNING_SEED, FIRST_THINNING_SEED + 70)).failures, []));
 
   for (const seed of SEEDS === undefined ? FAILED_SEEDS : [])
     it(`keeps its promises for seed ${seed}`, async () =>
@@ -49,5 +55,18 @@ describe('a backup repository, over simulated months with damage and lost object
       const { failures } = await runSimulated(4, 9, edits, 'months');
       console.log(`      ${failures[0]?.slice(0, 150)}`);
       assert.equal(failures.length, 1);
+    });
+});
+
+describe('a backup repository, over three simulated years with monthly retention', function () {
+  this.timeout(600_000);
+
+  for (const [at, kind] of STORE_KINDS.entries())
+    it(`keeps every promised point and stops growing in a ${kind}`, async () => {
+      const seed = at || STORE_KINDS.length;
+      const { failures, counts } = await runSimulated(seed, seed, [], 'years');
+      console.log(`      ${JSON.stringify(counts)}`);
+      assert.deepEqual(failures, []);
+      for (const name of ['promised points restored', 'gaps explained']) assert.ok(counts[name]! > 300, name);
     });
 });
