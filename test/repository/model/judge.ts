@@ -335,16 +335,24 @@ class Judge {
     const { world } = this;
     if (!this.isShipping || this.isRefused || world.cutOffShippers === undefined) return;
     const cutAtMs = world.nowMs();
+    let isCovered = false;
     const claimedMs = await world.cutOffShippers(
       () => this.write(count),
       async () => {
+        // A shipper that has owed a snapshot gets it from the majority, with the writes that its member lacks.
+        const { backups } = await readCatalog(world.store);
+        const index = await world.index();
+        isCovered = backups.some(
+          ({ record }) => record.index >= index && Date.parse(record.completeAt ?? '') > cutAtMs,
+        );
         if (!hasStandby) return;
         await world.startShipper(0);
         await this.catchUp();
         this.count('takeovers from a member that is cut off');
       },
     );
-    if (!this.hasWrongClock) assert.ok(claimedMs <= cutAtMs, 'a member that is cut off vouches for the backup');
+    if (!this.hasWrongClock && !isCovered)
+      assert.ok(claimedMs <= cutAtMs, 'a member that is cut off vouches for the backup');
   }
 
   private async unmount({ count }: StepOf<'unmount'>): Promise<void> {
