@@ -70,7 +70,6 @@ Exits 0 if the drill passed, 3 if a check failed, 8 if one of your members is st
 10 if an objective such as the RTO was missed, and 11 if the drill could not run.`;
   static override examples = [
     'restore --repo s3://backups/vault --host spare-1,spare-2,spare-3 --check ./works.sh -o 2027-q1',
-    'restore --profile prod # Take the repository, the spares, the checks and the objectives from a profile',
     'quorum-loss-3 --host stage-1,stage-2,stage-3 # Preview a drill on your staging cluster',
     'quorum-loss-3 --engine etcd -o results # Run it now, on temporary servers on this machine',
     'drills/quorum-loss.yaml --seed 4711 -o results',

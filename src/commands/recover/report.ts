@@ -4,7 +4,6 @@ import { pickAgain, verifyCommand } from '../../cli/recover/after-apply.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { CaseCommand, caseFlags, planArg } from '../../cli/recover/case-command.ts';
 import { meansRunOnHosts, openRun } from '../../cli/recover/undo-run.ts';
-import { hostFlags } from '../../cli/cluster/live-flags.ts';
 import { escapeControl, escapeJson } from '../../cli/frame/escape.ts';
 import { reportFormat, type ReportFormat } from '../../cli/flags/report-format.ts';
 import { UsageError } from '../../engine/errors.ts';
@@ -56,7 +55,6 @@ The HTML report is a single printable file without scripts.`;
     format: choiceFlag(FORMATS, 'Format (default: from the file name, else md)'),
     output: outputFlag('<[host:]file>', 'File to create (default: stdout)'),
     ...caseFlags,
-    ...hostFlags,
     profile: profileFlag,
   };
 

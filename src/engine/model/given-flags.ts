@@ -128,8 +128,9 @@ function keepCluster(draft: Draft): void {
 
 function keepServers(draft: Draft): void {
   const { id, given } = draft;
-  const isOfOtherRecovery = id !== 'recover run' && ABOUT_RUN.test(id) && !ABOUT_RUN.test(given.id);
-  if (id !== 'recover report' || !isOfOtherRecovery) draft.keep(...HOSTS, 'lab');
+  draft.keep(...HOSTS, 'lab');
+  const isOfOtherRecovery =
+    id !== 'recover run' && ABOUT_RUN.test(id) && !ABOUT_RUN.test(given.id) && !draft.has(...HOSTS);
   // A command that reaches no cluster has no use for a profile once it has a file.
   if (!isOfOtherRecovery && (given.takes(id, 'host') || !draft.hasArgs)) draft.keep('profile');
 }
