@@ -30,7 +30,10 @@ for (const product of ['etcd', 'vault'] as const)
       return { text, next: /raft-inspector .*/.exec(next)?.[0] ?? '' };
     }
     const tool = (words: string, expected = 0) => type(`raft-inspector ${words} --profile prod`, expected);
-    const change = async (words: string, expected = 0) => type((await tool(words, expected)).next);
+    async function change(words: string) {
+      const preview = await tool(words);
+      return { text: preview.text + (await type(preview.next)).text };
+    }
     const paste = (text: string) => edit((old) => old.replace(/host: \[.*/, /host: \[.*/.exec(text)![0]));
 
     before(async () => {

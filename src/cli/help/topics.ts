@@ -117,7 +117,7 @@ A profile in ~/.config/raft-inspector/config.yaml stores these flags, and those 
 Select it with --profile or RAFT_INSPECTOR_PROFILE. Flags come before the profile, and that before the environment.
 
   profiles:
-    prod: {host: [etcd-1, etcd-2, etcd-3], repo: s3://backups/etcd, identity: key.txt}`,
+    prod: {host: [etcd-1, etcd-2, etcd-3], repo: s3://backups/etcd}`,
     examples: [
       'member list --host ops@etcd-1,ops@etcd-2,ops@etcd-3',
       'member list --statefulset vault/vault --token-file vault.token',
