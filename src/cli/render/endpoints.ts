@@ -1,5 +1,5 @@
 import type { InspectorError } from '../../engine/errors.ts';
-import { SILENT } from '../../engine/live/endpoint-state.ts';
+import { SILENT, isRefused } from '../../engine/live/endpoint-state.ts';
 import type { Command } from '../../engine/model/command.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
 import { type EndpointRow, hasTold } from '../../engine/cluster/endpoints.ts';
@@ -14,6 +14,7 @@ const STATES: Readonly<Record<EndpointRow['state'], string>> = {
   empty: 'empty',
   removed: 'removed',
   denied: 'denied',
+  untrusted: 'untrusted',
   closed: 'not running',
   silent: 'unreachable',
   unknown: 'unknown',
@@ -53,7 +54,7 @@ export function* endpointLines(rows: readonly EndpointRow[], style: Style): Line
   ]);
   for (const { endpoint, host, state, isMute, problem } of rows) {
     const isUnclear =
-      endpoint === null || state === 'denied' || (state === 'silent' && problem !== SILENT.problem) || isMute === true;
+      endpoint === null || isRefused(state) || (state === 'silent' && problem !== SILENT.problem) || isMute === true;
     if (isUnclear && problem !== null)
       yield* hang(style, endpoint === null ? '  ' : `  ${host ?? endpoint}  `, problem);
   }

@@ -24,6 +24,7 @@ import { sleep } from '../../engine/system/wait.ts';
 import type { Naming } from '../../engine/workflows/doctor/cluster/next-steps.ts';
 import { type EndpointRow, hostsOfMembers, isWorthShowing, lookAt } from '../../engine/cluster/endpoints.ts';
 import { parseDuration } from '../../engine/model/measure-words.ts';
+import { isRefused } from '../../engine/live/endpoint-state.ts';
 
 /** `endpoints` is present if there is no leader, or the endpoints disagree. */
 type ListData = List & { readonly endpoints?: readonly EndpointRow[] };
@@ -223,7 +224,7 @@ export function clusterFindings(list: List): Finding[] {
 /** While a member is down, its endpoint is not reported. One that answers and is of no use is, since that is the reason. */
 function deniedFindings({ members, unreadEndpoints = [] }: List, rows: readonly EndpointRow[]): Finding[] {
   if (members.every(({ healthy }) => healthy)) return [];
-  const denied = rows.flatMap(({ state, endpoint }) => (state === 'denied' || state === 'sealed' ? [endpoint] : []));
+  const denied = rows.flatMap(({ state, endpoint }) => (isRefused(state) || state === 'sealed' ? [endpoint] : []));
   return unreadFindings({ unreadEndpoints: unreadEndpoints.filter(({ endpoint }) => denied.includes(endpoint)) });
 }
 

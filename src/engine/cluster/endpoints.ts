@@ -2,7 +2,7 @@
 import { InspectorError } from '../errors.ts';
 import type { LiveCluster, SilentMember } from '../live/cluster.ts';
 import { awaitsReports, findSilentFollowers, waitForReports, markSilent } from '../live/confirm-voters.ts';
-import { type EndpointState, endpointState } from '../live/endpoint-state.ts';
+import { type EndpointState, endpointState, isRefused } from '../live/endpoint-state.ts';
 import { type LiveMember, type MemberList, toleranceOf } from '../live/member-list.ts';
 import { parseHost } from '../system/route.ts';
 import { hasTimeLimit } from '../system/time-limit.ts';
@@ -190,7 +190,7 @@ export function withRows(list: MemberList, rows: readonly EndpointRow[]): Member
       const { isUnknown: _unknown, ...known } = member;
       return { ...known, problem: 'it does not answer' };
     }
-    if (row === undefined || row.state === 'unknown' || row.state === 'denied') return member;
+    if (row === undefined || row.state === 'unknown' || isRefused(row.state)) return member;
     const { isUnknown, ...known } = member;
     const version = chooseVersion(row.version, member.version);
     // A leader takes some seconds to notice this.

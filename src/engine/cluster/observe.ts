@@ -2,7 +2,7 @@ import { InspectorError, RefusedError, UnreachableError } from '../errors.ts';
 import type { LiveCluster, SilentMember } from '../live/cluster.ts';
 import { findSilentFollowers, markSilent } from '../live/confirm-voters.ts';
 import type { Connection } from '../live/connection.ts';
-import { type EndpointState, hasMissedRequest } from '../live/endpoint-state.ts';
+import { type EndpointState, hasMissedRequest, isRefused } from '../live/endpoint-state.ts';
 import { isDenied, isTransient, resultOrError, unlessUnreachable } from '../live/failures.ts';
 import type { ConfiguredIdentity } from '../live/join-rules.ts';
 import type { MemberList } from '../live/member-list.ts';
@@ -146,7 +146,7 @@ export async function askServer<Server>(
   timeoutMs = ASK_AGAIN_MS,
 ): Promise<Answer> {
   const state = await probes.ask(server, timeoutMs);
-  if (state.state === 'denied') {
+  if (isRefused(state.state)) {
     const denial = deniedError(probes.describe(server).name, state);
     return { state, cluster: unknown(denial.reason), denial };
   }
@@ -169,7 +169,13 @@ export async function askServer<Server>(
   }
 }
 
-function deniedError(host: string, { problem, endpoint }: EndpointState): RefusedError {
+function deniedError(host: string, { state, problem, endpoint }: EndpointState): RefusedError {
+  if (state === 'untrusted')
+    return new RefusedError(
+      'not-authorized',
+      `the certificate of the server on ${host} is not accepted: ${problem ?? endpoint}`,
+      'Run doctor with the same hosts, which compares it with its file. Nothing was changed',
+    );
   return new RefusedError(
     'not-authorized',
     `the server on ${host} cannot be asked with these credentials: ${problem ?? endpoint}`,

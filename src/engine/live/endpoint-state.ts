@@ -1,4 +1,5 @@
 import type { Connection } from './connection.ts';
+import type { CertificateFlaw } from '../model/calls.ts';
 
 /** What one server says about itself. It needs no leader. A fact that the server does not tell is null. */
 export interface EndpointState {
@@ -9,11 +10,23 @@ export interface EndpointState {
    * - `sealed`: it has data or is joining, and waits for keys or for its key service.
    * - `empty`: it runs, and has never been part of a cluster.
    * - `removed`: it knows that it is no longer a member.
-   * - `denied`: it answers, but the certificates or the token were not accepted.
+   * - `denied`: it answers, but does not accept the certificate, the token or the protocol of this tool.
+   * - `untrusted`: this tool does not accept the certificate that it presents.
    * - `closed`: its host answers, and nothing listens there.
    * - `silent`: nothing answers.
    */
-  readonly state: 'serving' | 'no-leader' | 'sealed' | 'empty' | 'removed' | 'denied' | 'closed' | 'silent';
+  readonly state:
+    | 'serving'
+    | 'no-leader'
+    | 'sealed'
+    | 'empty'
+    | 'removed'
+    | 'denied'
+    | 'untrusted'
+    | 'closed'
+    | 'silent';
+  /** Set with `untrusted`. */
+  readonly flaw?: CertificateFlaw;
   /** Set with `no-leader` if it takes connections and does not answer. */
   readonly isMute?: true;
   /** Set with `sealed` if it gets its key from a key service, and so takes no unseal keys. */
@@ -61,4 +74,14 @@ export function endpointState(endpoint: string, facts: EndpointFacts): EndpointS
 /** Whether the time ran out before the server said anything about itself. */
 export function hasMissedRequest(state: EndpointState): boolean {
   return state.isMute === true || state.state === 'silent';
+}
+
+/** The state of a server with which no connection was agreed. */
+export function mismatchState(problem: string, flaw: CertificateFlaw | undefined): EndpointFacts {
+  return flaw === undefined ? { state: 'denied', problem } : { state: 'untrusted', flaw, problem };
+}
+
+/** Whether a server is there, and one side has refused the other. That says nothing about its cluster. */
+export function isRefused(state: string | undefined): boolean {
+  return state === 'denied' || state === 'untrusted';
 }

@@ -70,6 +70,8 @@ export interface ConfiguredCertificate {
   readonly names?: readonly string[];
   /** Names that the settings suggest. A missing one is a warning. */
   readonly likelyNames?: readonly string[];
+  /** Where the running server presents it. Absent if it does not, or the settings do not tell. */
+  readonly shownAt?: CertificatePort | undefined;
   /** Set if the settings do not name the file, so that it is checked only if it exists. */
   readonly isOptional?: true;
   /** Set if the file holds authorities, of which one has to be valid. */
@@ -82,6 +84,15 @@ export interface ConfiguredCertificate {
   readonly wholeRenewal?: { readonly advice: string; readonly line?: string };
   /** Set if it has nothing to do with the server. It is then only a warning, and only when it has expired. */
   readonly isNeighbour?: true;
+}
+
+export interface CertificatePort {
+  /** The `host:port` that the server binds to. */
+  readonly address: string;
+  /** The byte that announces TLS, on a port that also takes other protocols. */
+  readonly firstByte?: number;
+  /** What the server reads again at SIGHUP. All else takes a restart. */
+  readonly reloads: readonly ('certificate' | 'authority')[];
 }
 
 /** Whether a setting is on, as Go's `ParseBool` reads it. */

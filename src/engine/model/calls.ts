@@ -41,6 +41,8 @@ export class CallError extends Error {
   readonly isSilent: boolean;
   /** Whether a server is there, but the two sides do not agree on the protocol or on a certificate. */
   readonly isMismatch: boolean;
+  /** Set if the mismatch is that the certificate of the server was not accepted. */
+  readonly flaw: CertificateFlaw | undefined;
 
   constructor(
     readonly outcome: 'failed' | 'unknown',
@@ -69,12 +71,17 @@ export class CallError extends Error {
       problem = message,
       isSilent = false,
       isMismatch = false,
-    }: { readonly problem?: string; readonly isSilent?: boolean; readonly isMismatch?: boolean } = {},
+      flaw,
+    }: Partial<Pick<CallError, 'problem' | 'isSilent' | 'isMismatch' | 'flaw'>> = {},
   ) {
     super(message);
     this.problem = problem;
     this.isSilent = isSilent;
     this.isMismatch = isMismatch;
+    this.flaw = flaw;
     this.name = 'CallError';
   }
 }
+
+/** Why a client does not accept the certificate of a server. */
+export type CertificateFlaw = 'expired' | 'not-yet-valid' | 'name' | 'authority';

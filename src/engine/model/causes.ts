@@ -354,6 +354,14 @@ export const CERTIFICATE_EXPIRED: Cause = {
   returns: 'restart',
 };
 
+export const CERTIFICATE_NOT_LOADED: Cause = {
+  id: 'certificate-not-loaded',
+  summary: 'A certificate was renewed on disk, and the server still uses the old one',
+  check: 'It presents another certificate than its file holds, or refuses one that an authority in its file has issued',
+  repair: 'Let the server load the file. Restart it only if it cannot reload that, and then one server at a time',
+  returns: 'itself',
+};
+
 export const CERTIFICATE_WRONG: Cause = {
   id: 'certificate-wrong',
   summary: 'A certificate is missing or does not fit',

@@ -17,6 +17,8 @@ export interface DoctorCheck extends CheckLine {
   readonly isUnknown?: true;
   /** Set if it has seen that the cluster has added this server, which has never run. */
   readonly isAwaited?: true;
+  /** Set if the files are in order, and the running server has not loaded them. */
+  readonly isUnloaded?: true;
   /** Set if what the check has found explains a server that does not serve. */
   readonly cause?: Cause;
 }

@@ -1,3 +1,5 @@
+import type { CertificateFlaw } from '../model/calls.ts';
+
 /** The reason why no connection could be made, which means that the call was never sent. */
 export interface ConnectionTrouble {
   /** Completes a sentence that begins with the endpoint, as in "10.0.0.1:2379 refuses connections". */
@@ -8,6 +10,8 @@ export interface ConnectionTrouble {
   readonly isSilent?: true;
   /** Set where a server is there, but the two sides do not agree on the protocol or on a certificate. */
   readonly isMismatch?: true;
+  /** Set if the mismatch is that the certificate of the server was not accepted. */
+  readonly flaw?: CertificateFlaw;
 }
 
 const CERTIFICATES = 'Check --cacert, --cert and --key, and that the endpoint is a name or address in its certificate';
@@ -68,6 +72,7 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
     /certificate has expired/,
     {
       isMismatch: true,
+      flaw: 'expired',
       says: 'shows a certificate that has expired',
       check: 'Renew the certificate of that member, or of its authority',
     },
@@ -76,6 +81,7 @@ const TROUBLES: readonly (readonly [RegExp, ConnectionTrouble])[] = [
     /unable to (?:verify the first|get (?:local )?issuer) certificate|self.signed certificate|certificate signature failure/,
     {
       isMismatch: true,
+      flaw: 'authority',
       says: 'shows a certificate that no trusted authority has issued',
       check:
         'Name the authority of this cluster with --cacert. With kubeadm that is /etc/kubernetes/pki/etcd/ca.crt, ' +
@@ -121,6 +127,7 @@ export function connectionTrouble(details: string): ConnectionTrouble | null {
   if (names !== undefined)
     return {
       isMismatch: true,
+      flaw: 'name',
       says: `shows a certificate for other names: ${
         names
           .replaceAll(/DNS:|IP Address:/g, '')

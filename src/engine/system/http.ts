@@ -8,6 +8,7 @@ import { orElse } from './or-else.ts';
 import { noteOwnSocket } from './private-listener.ts';
 import { addressOf, type Route, splitAddress } from './route.ts';
 import { type ClientCertificates, sharedContext } from './tls-context.ts';
+import type { CertificateFlaw } from '../model/calls.ts';
 
 export interface HttpClientOptions {
   readonly tls?: ClientCertificates | null;
@@ -75,7 +76,21 @@ export class NoAnswerError extends Error {
     const { code = '' } = (this.cause ?? {}) as NodeJS.ErrnoException;
     return this.wasConnected && /^(?:ERR_SSL|ERR_TLS|EPROTO|HPE_|UNABLE_TO_)|CERT/.test(code);
   }
+
+  /** Set if the mismatch is that the certificate of the server was not accepted. */
+  get flaw(): CertificateFlaw | undefined {
+    const { code = '' } = (this.cause ?? {}) as NodeJS.ErrnoException;
+    // OpenSSL names the alerts of the other side, and its own protocol errors, with ERR_SSL.
+    if (!this.isMismatch || !/^(?:ERR_TLS_CERT|(?!ERR_).*(?:CERT|UNABLE_TO_))/.test(code)) return undefined;
+    return FLAWS[code] ?? 'authority';
+  }
 }
+
+const FLAWS: Readonly<Record<string, CertificateFlaw>> = {
+  CERT_HAS_EXPIRED: 'expired',
+  CERT_NOT_YET_VALID: 'not-yet-valid',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'name',
+};
 
 /** A list of servers takes a few hundred bytes per server, and a value at most 512 KiB before base64 encoding. */
 const MAX_ANSWER_BYTES = 8 * 1024 * 1024;

@@ -199,6 +199,7 @@ function describeServer(host: HostFacts): string {
     case 'sealed':
     case 'removed':
     case 'denied':
+    case 'untrusted':
       return state.state;
     case 'empty':
       return 'not a member';

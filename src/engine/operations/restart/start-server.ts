@@ -177,7 +177,7 @@ export async function waitUntilServing(
         throw new UnreachableError(request, 'Unseal it and run the command again, or add --unseal-command');
       start.renew();
     }
-    if (!['denied', 'removed'].includes(own.state)) rejection.renew();
+    if (!['denied', 'untrusted', 'removed'].includes(own.state)) rejection.renew();
     if (start.hasPassed() || rejection.hasPassed())
       throw new UnreachableError(
         `${product.title} on ${host.name} was started, and does not serve: ${problem}`,

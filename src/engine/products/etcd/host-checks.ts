@@ -17,7 +17,7 @@ import { counted, showList } from '../../model/measure-words.ts';
 import { type MemberInfo, type MemberReport, nameOf } from '../../model/member-report.ts';
 import { joinCaution, retireWords } from '../../model/old-members.ts';
 import { parseVersion } from '../../model/version.ts';
-import { hostOf } from '../../system/route.ts';
+import { addressOf, hostOf } from '../../system/route.ts';
 import { HOST_ADVICE } from './recover/host-advice.ts';
 import { controlPlaneCertificates, onMachine, renewalOf } from './renewals.ts';
 import { ADDRESS_CHANGED, DATA_LOST, WRONG_VERSION } from '../../model/causes.ts';
@@ -61,6 +61,14 @@ function secureHosts(list: string | undefined): string[] {
   return [...new Set(secure.map(hostOf))];
 }
 
+/** etcd reads its certificate for every connection, but its authorities only at its start. */
+function clientPort(settings: Settings): ConfiguredCertificate['shownAt'] {
+  const url = splitUrls(settings.get('listen-client-urls')).find((each) => /^https:/i.test(each));
+  // With these settings, it also refuses certificates of an authority that it has loaded.
+  const isSelective = firstSetting(settings, 'client-cert-allowed-hostname', 'client-crl-file') !== null;
+  return url === undefined || isSelective ? undefined : { address: addressOf(url), reloads: [] };
+}
+
 function ownCertificates({ settings, locate }: ConfiguredServer): ConfiguredCertificate[] {
   const file = (...names: string[]): string | null => locate(firstSetting(settings, ...names));
   const pair = (name: string, prefix: string, more: Partial<ConfiguredCertificate>): ConfiguredCertificate[] => {
@@ -74,6 +82,7 @@ function ownCertificates({ settings, locate }: ConfiguredServer): ConfiguredCert
     ...pair('certificate', '', {
       trusts: [file('trusted-ca-file', 'ca-file') ?? []].flat(),
       names: secureHosts(settings.get('advertise-client-urls')),
+      shownAt: clientPort(settings),
     }),
     ...pair('peer-certificate', 'peer-', { ca, names: secureHosts(settings.get('initial-advertise-peer-urls')) }),
     ...pair('peer-certificate', 'peer-client-', { ca }),

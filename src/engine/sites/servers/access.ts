@@ -3,7 +3,7 @@ import { checkHost, HostError } from '../host.ts';
 import { type ClientListener, isGlobalAddress, isLoopback, isWildcard } from '../../live/client-listener.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
 import type { Connection, PemTexts } from '../../live/connection.ts';
-import { CLOSED, type EndpointState, endpointState, SILENT } from '../../live/endpoint-state.ts';
+import { CLOSED, type EndpointState, endpointState, SILENT, isRefused } from '../../live/endpoint-state.ts';
 import { probePort } from '../../live/probes.ts';
 import { listUnread } from '../../model/host-rules.ts';
 import { showList } from '../../model/measure-words.ts';
@@ -103,7 +103,7 @@ class HostAccess implements ClusterAccess {
   async ask(server: ReachedServer, timeoutMs: number): Promise<EndpointState> {
     const state = await this.askOnce(server, timeoutMs);
     // Through a tunnel, a server that has just ended looks like one that turns the client away.
-    return state.state === 'denied' ? this.askOnce(server, timeoutMs) : state;
+    return isRefused(state.state) ? this.askOnce(server, timeoutMs) : state;
   }
 
   private async askOnce(server: ReachedServer, timeoutMs: number): Promise<EndpointState> {

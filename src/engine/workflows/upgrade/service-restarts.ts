@@ -12,6 +12,7 @@ import { forecastProgram } from './forecast-program.ts';
 import type { MemberHosts } from './member-hosts.ts';
 import type { UpgradePlan } from './upgrade-plan.ts';
 import type { ServiceRestarts } from './upgrade-run.ts';
+import { isRefused } from '../../live/endpoint-state.ts';
 
 /** Restarts the members of a plan through the services on their hosts. Making it changes nothing. */
 export function serviceRestarts(
@@ -66,10 +67,10 @@ export function serviceRestarts(
 async function checkAnswers(server: HostServer, { access }: Pick<StartOptions, 'access'>): Promise<void> {
   const [host] = await identifyServers([server], access);
   const answer = host?.state;
-  if (answer == null || !['denied', 'closed', 'silent'].includes(answer.state)) return;
+  if (answer == null || !['denied', 'untrusted', 'closed', 'silent'].includes(answer.state)) return;
   const where = `${server.product.title} on ${server.host.name}`;
   const problem = `${where} cannot be asked at ${answer.endpoint}, so its restart could not be checked: ${answer.problem}`;
-  throw answer.state === 'denied'
+  throw isRefused(answer.state)
     ? new RefusedError('not-authorized', problem, refusalHint('not-authorized'))
     : new UnreachableError(
         problem,

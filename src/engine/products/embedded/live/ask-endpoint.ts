@@ -1,6 +1,6 @@
 import { Client } from '@grpc/grpc-js';
 import type { PemTexts } from '../../../live/connection.ts';
-import { type AskEndpoint, type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
+import { type AskEndpoint, type EndpointFacts, mismatchState, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { unusableCertificates } from '../../../live/failures.ts';
 import { routedChannel } from '../../../live/grpc-route.ts';
 import { CallError } from '../../../model/calls.ts';
@@ -21,7 +21,7 @@ export const askNativeEndpoint: AskEndpoint = async ({ endpoints, tls, route }, 
     if (!(error instanceof CallError)) throw error;
     const isDenied = error.isMismatch || (error.rule !== 'unreachable' && error.rule !== 'timeout');
     if (error.isMismatch && hasExpired(tls?.certificate)) learn({ state: 'denied', problem: OWN_CERTIFICATE_OVER });
-    else if (isDenied) learn({ state: 'denied', problem: error.isMismatch ? `it ${error.problem}` : error.problem });
+    else if (isDenied) learn(mismatchState(error.isMismatch ? `it ${error.problem}` : error.problem, error.flaw));
   }
 };
 

@@ -1,5 +1,5 @@
 import type { Connection } from '../../../live/connection.ts';
-import { type AskEndpoint, type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
+import { type AskEndpoint, type EndpointFacts, mismatchState, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { probeHttp } from '../../../live/probes.ts';
 import { EtcdCallError, EtcdClient, toUrl } from './etcd-client.ts';
 import { denialCause } from './etcd-failures.ts';
@@ -34,7 +34,7 @@ async function explainFailedCall(
   endpoint: string,
   timeoutMs: number,
 ): Promise<EndpointFacts> {
-  if (error.trouble?.isMismatch === true) return { state: 'denied', problem: `it ${error.trouble.says}` };
+  if (error.trouble?.isMismatch === true) return mismatchState(`it ${error.trouble.says}`, error.trouble.flaw);
   if (!error.wasSent) return { problem: `it ${error.trouble?.says}` };
   if (error.isUnknownCall) return { state: 'denied', problem: 'it does not answer like etcd' };
   const metrics = await readMetrics(connection, endpoint, timeoutMs);

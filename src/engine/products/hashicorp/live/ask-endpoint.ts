@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { Connection } from '../../../live/connection.ts';
-import { type EndpointFacts, NO_LEADER } from '../../../live/endpoint-state.ts';
+import { type EndpointFacts, mismatchState, NO_LEADER } from '../../../live/endpoint-state.ts';
 import { stoppableLookup } from '../../../live/lookup.ts';
 import { type HttpAnswer, NoAnswerError } from '../../../system/http.ts';
 import {
@@ -35,7 +35,7 @@ export async function askHashicorpEndpoint(
       .ask(`${urls[0] ?? ''}${path}`, { timeoutMs: endsAt - performance.now(), headers })
       .catch((error: unknown) => {
         if (!(error instanceof NoAnswerError)) throw error;
-        if (error.isMismatch) learn({ state: 'denied', problem: error.message });
+        if (error.isMismatch) learn(mismatchState(error.message, error.flaw));
         else if (!error.wasConnected && !error.isTimeout) learn({ problem: error.message });
         return null;
       });

@@ -145,6 +145,7 @@ export function fromStatus(
       problem: trouble.says,
       isSilent: trouble.isSilent === true,
       isMismatch: trouble.isMismatch === true,
+      flaw: trouble.flaw,
     });
   const words = rule === 'timeout' ? 'no answer in time' : error.details || status[error.code];
   return new CallError(outcome, rule, `${where}: ${words}`, null, null, {

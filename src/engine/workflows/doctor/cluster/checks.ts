@@ -291,7 +291,7 @@ function certificateCheck(name: string, certificates: readonly ShownCertificate[
     return certificates.length === 0 ? [] : [notKnown(name, 'none is presented to this machine')];
   const day = new Date(first.validToMs).toISOString().slice(0, 10);
   const days = Math.floor((first.validToMs - nowMs) / DAY_MS);
-  const fix = `Renew it, and restart the member if it still shows the old one. This names the file: ${commandText('doctor host')}`;
+  const fix = `Renew it, and let the server load it. This names the file, and shows whether it is renewed already: ${commandText('doctor host')}`;
   if (days < 0) return [wrong(name, `the certificate of ${first.endpoint} expired on ${day}`, fix)];
   if (days < SOON_DAYS)
     return [warning(name, `the certificate of ${first.endpoint} expires on ${day}, in ${days} days`, fix)];

@@ -49,6 +49,7 @@ import type { Diagnosis } from '../../../model/troubles.ts';
 import { isTransient, resultOrError } from '../../../live/failures.ts';
 import type { RemoteHostReport } from '../host/examine-host.ts';
 import { listDespiteStalls, repeatAfterStall } from '../../../live/stalls.ts';
+import { isRefused } from '../../../live/endpoint-state.ts';
 
 export interface Examination {
   readonly list: MemberList;
@@ -151,7 +152,7 @@ async function takeSecondSample(
   const others = access.endpoints.filter((endpoint) => !silent.some((reply) => reply.endpoint === endpoint));
   const askOthers = (): EndpointReply[] | Promise<EndpointReply[]> => {
     const hasAnswered = (endpoint: string): boolean =>
-      rows.some((row) => row.endpoint === endpoint && row.state !== 'denied');
+      rows.some((row) => row.endpoint === endpoint && !isRefused(row.state));
     return isStuck && others.every(hasAnswered)
       ? others.map((endpoint) => ({ endpoint, list: first }))
       : askEachAgain(others, access, probeMs, first.leader !== null);

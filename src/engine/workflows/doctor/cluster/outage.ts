@@ -14,6 +14,7 @@ import type { Product } from '../../../products/product.ts';
 import { knownReply } from './probes.ts';
 import { type EndpointRow, hasTold, isRunning } from '../../../cluster/endpoints.ts';
 import { type MemberList, toleranceOf } from '../../../live/member-list.ts';
+import { isRefused } from '../../../live/endpoint-state.ts';
 
 /** The advice of a check contains this until the hosts are known. */
 export const RECOVER_ON_HOSTS = `${PROGRAM} ${formatArguments(command('recover run', [], { host: placeholder('hosts') }))}`;
@@ -52,9 +53,7 @@ function isLeaderless(rows: readonly EndpointRow[]): boolean {
 
 /** Whether the rows show an outage, as opposed to a mistake in the command or its credentials. */
 export function isOutage(rows: readonly EndpointRow[]): boolean {
-  return (
-    isLeaderless(rows) || (rows.length > 1 && rows.every(({ state }) => state !== 'serving' && state !== 'denied'))
-  );
+  return isLeaderless(rows) || (rows.length > 1 && rows.every(({ state }) => state !== 'serving' && !isRefused(state)));
 }
 
 function adviceFor(rows: readonly EndpointRow[], product: Product | null = null): string {

@@ -1,6 +1,3 @@
-import { X509Certificate } from 'node:crypto';
-import net from 'node:net';
-import tls from 'node:tls';
 import { InspectorError, RefusedError, type RuleId } from '../../../errors.ts';
 import type { LiveCluster } from '../../../live/cluster.ts';
 import { type MemberList, nameOf } from '../../../live/member-list.ts';
@@ -13,11 +10,10 @@ import { PRODUCTS } from '../../../products/index.ts';
 import type { Vitals } from '../../../live/health-rules.ts';
 import { counted, showSize } from '../../../model/measure-words.ts';
 import type { PemTexts } from '../../../live/connection.ts';
-import { noteOwnSocket } from '../../../system/private-listener.ts';
 import { addressOf, type Route, splitAddress } from '../../../system/route.ts';
 import { isValidFor, showNames } from '../host/certificates.ts';
 import type { EndpointRow } from '../../../cluster/endpoints.ts';
-import { stoppableLookup } from '../../../live/lookup.ts';
+import { shakeHands } from '../../../live/handshake.ts';
 import { isDenied, resultOrError } from '../../../live/failures.ts';
 import { withConnection } from '../../../live/with-connection.ts';
 import { repeatAfterStall } from '../../../live/stalls.ts';
@@ -155,44 +151,12 @@ export async function shownCertificates(
   const secure = endpoints.filter((endpoint) => (endpoint.includes('://') ? /^https:/i.test(endpoint) : pem !== null));
   return Promise.all(
     secure.map(async (endpoint) => {
-      const shown = await readCertificate(endpoint, AbortSignal.timeout(timeoutMs), route);
-      if (shown === null) return { endpoint, validToMs: null };
+      const shown = (await shakeHands(addressOf(endpoint), { timeoutMs, route }))?.certificate;
+      if (shown === undefined) return { endpoint, validToMs: null };
       const fits = shown.issuer === shown.subject || isValidFor(shown, splitAddress(addressOf(endpoint)).host);
       return { endpoint, validToMs: Date.parse(shown.validTo), ...(!fits && { otherNames: showNames(shown) }) };
     }),
   );
-}
-
-async function readCertificate(
-  endpoint: string,
-  signal: AbortSignal,
-  route: Route | undefined,
-): Promise<X509Certificate | null> {
-  const address = addressOf(endpoint);
-  const dialled = route === undefined ? address : await route.dial(address, signal).catch(() => null);
-  if (dialled === null || splitAddress(dialled).port > 65_535) return null;
-  const { host } = splitAddress(address);
-  return new Promise((resolve) => {
-    // The server need not be trusted, because nothing is sent to it.
-    const options = {
-      ...splitAddress(dialled),
-      rejectUnauthorized: false,
-      lookup: stoppableLookup(signal),
-      ...(net.isIP(host) === 0 ? { servername: host } : {}),
-    };
-    let raw: Buffer | undefined;
-    const look = (): void => void (raw ??= (socket.getPeerCertificate() as { raw?: Buffer } | null)?.raw);
-    const socket = tls.connect(options, () => (look(), end()));
-    noteOwnSocket(socket);
-    // With TLS 1.2, a server that wants a client certificate fails the handshake, but only after the keys are derived.
-    socket.on('keylog', look);
-    const end = (): void => {
-      socket.destroy();
-      resolve(raw === undefined ? null : new X509Certificate(raw));
-    };
-    socket.once('error', () => end());
-    signal.addEventListener('abort', () => end(), { once: true });
-  });
 }
 
 export interface MemberVitals extends Vitals {

@@ -9,6 +9,7 @@ import type { EndpointRow } from '../../../cluster/endpoints.ts';
 import { CAUSE_OF_STATE } from '../host/server-checks.ts';
 import { ROOM_CHECK } from '../cluster/room.ts';
 import type { Fault } from './facts.ts';
+import type { CertificateFlaw } from '../../../model/calls.ts';
 
 /** A check comes before those that fail as its consequence. */
 const CAUSE_OF_CHECK: Readonly<Record<string, Cause>> = {
@@ -68,11 +69,29 @@ function fromStates(rows: readonly EndpointRow[]): Omit<Fault, 'evidence'> | und
   return cause && { cause };
 }
 
+const IF_RENEWED = 'If its file was renewed, the server has not loaded it. With --host, doctor compares the two';
+const REPAIR_OF_FLAW: Readonly<Record<CertificateFlaw, string>> = {
+  expired: `Renew the certificate of the server, or its authority. ${IF_RENEWED}`,
+  'not-yet-valid': 'Check the clock of this machine, and that of the issuer of the certificate',
+  name: `Call the server by a name in its certificate, or give one with --tls-server-name, or reissue it. ${IF_RENEWED}`,
+  authority: `Name the authority that has issued the certificate of the server with --cacert. ${IF_RENEWED}`,
+};
+
+/** This tool has refused a server, which therefore has not seen its credentials. */
+function fromUntrusted(rows: readonly EndpointRow[]): Omit<Fault, 'evidence'> | undefined {
+  const [flaw] = rows.flatMap((row) => row.flaw ?? []);
+  if (flaw === undefined) return undefined;
+  const cause = flaw === 'expired' ? causes.CERTIFICATE_EXPIRED : causes.CERTIFICATE_WRONG;
+  return { cause, repair: REPAIR_OF_FLAW[flaw] };
+}
+
 /** The member list could not be read. */
 export function faultInError(error: InspectorError, rows: readonly EndpointRow[]): Fault {
   const evidence = [error.message];
   const rule = error instanceof RefusedError ? error.rule : null;
   if (rule === 'mixed-clusters' || rule === 'wrong-lineage') return { cause: causes.OTHER_CLUSTER, evidence };
+  const untrusted = fromUntrusted(rows);
+  if (untrusted !== undefined && rule !== 'not-authorized') return { ...untrusted, evidence };
   if (rule === 'not-authorized' || rows.some(({ state }) => state === 'denied'))
     return { cause: causes.CREDENTIALS_REFUSED, evidence, repair: error.hint };
   if (!rows.some(({ isMute, state }) => isMute === true || state === 'serving'))

@@ -37,6 +37,7 @@ import { checkOldVoters, withOldVoters } from './old-voters.ts';
 import { allowForStarts } from './recent-starts.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
 import { findFault } from './server-fault.ts';
+import { correctCertificates, withUnloaded } from './unloaded.ts';
 
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
@@ -85,7 +86,9 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
   const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute, waysOn });
   const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
   const rescue = planRescue({ list, hostFindings, connection, recover });
-  const chosen = rescue?.verdict ?? withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover);
+  const chosen =
+    rescue?.verdict ??
+    withUnloaded(withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover), hostFindings, voters.length);
   const { checks: ofDisks, ...verdict } = withFullDisks(chosen, hostFindings);
   const isDisputed = ({ host }: HostFindings): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
@@ -115,7 +118,7 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
         : reconcileClusterChecks(
             [
               ...(rescue?.checks ?? []),
-              ...found.checks,
+              ...correctCertificates(found.checks, hostFindings),
               ...ofWorkload,
               ...checkOldVoters(oldVoters),
               ...ofDisks,

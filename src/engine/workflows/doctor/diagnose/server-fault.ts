@@ -14,6 +14,7 @@ import { findConflict } from './compare-servers.ts';
 import { type Fault, faultFromLog, type HostFindings, returnOf } from './facts.ts';
 import { findInPeerLogs } from './peer-logs.ts';
 import { findPodFault } from './pod-fault.ts';
+import { isRefused } from '../../../live/endpoint-state.ts';
 
 /**
  * The checks whose failure keeps a server from serving. Those that can be repaired without touching the data come first,
@@ -266,7 +267,7 @@ function findTelling(findings: HostFindings, server: ServerFacts): ExplainedSigh
   const { checks, brokenLinks, member, unseal, pod } = findings;
   const hasFailed = failsToStart(server);
   const { state } = server.state ?? {};
-  if (!hasFailed && (!server.isRunning || brokenLinks.length > 0 || state === 'denied')) return undefined;
+  if (!hasFailed && (!server.isRunning || brokenLinks.length > 0 || isRefused(state))) return undefined;
   const explains = ({ count, message, usualCause: cause }: ExplainedSighting): boolean => {
     const { weight } = message;
     if (cause === causes.AUDIT_BLOCKED || hasPassed(cause, checks)) return false;
@@ -330,7 +331,7 @@ function fromState(findings: HostFindings, { isRunning, state }: ServerFacts, li
   const told = CAUSE_OF_STATE[state?.state ?? ''];
   if (told !== undefined) return { cause: told, evidence };
   // Without a leader, this server may only be waiting for the others.
-  if (list === null || state === null || state.state === 'denied') return null;
+  if (list === null || state === null || isRefused(state.state)) return null;
   return fromUnhealthyMember(member, state, evidence);
 }
 

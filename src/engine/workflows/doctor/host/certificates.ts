@@ -20,8 +20,16 @@ export interface CertificateUse {
 const DAY_MS = 86_400_000;
 const SOON_DAYS = 30;
 const PEM_PART = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
-/** Checks each certificate once. Of those that no setting names, only the ones that this user can see count. */
-export function checkCertificates(all: readonly ConfiguredCertificate[], use: CertificateUse): DoctorCheck[] {
+
+/**
+ * Checks each certificate once. Of those that no setting names, only the ones that this user can see count.
+ * @param inUse The results that also take into account what the running server has loaded.
+ */
+export function checkCertificates(
+  all: readonly ConfiguredCertificate[],
+  use: CertificateUse,
+  inUse: ReadonlyMap<ConfiguredCertificate, DoctorCheck> = new Map(),
+): DoctorCheck[] {
   const { machine = LOCAL_PEM_FILES } = use;
   const present = all.filter(
     ({ isOptional, certificate }) => isOptional !== true || orElse(() => machine.read(certificate), null) !== null,
@@ -37,8 +45,9 @@ export function checkCertificates(all: readonly ConfiguredCertificate[], use: Ce
   const checks = present.flatMap((files, at) => {
     const { name, certificate, isNeighbour = false } = files;
     const expiry = expiries[at];
-    if (expiry === null) return isNeighbour ? [] : checkCertificate(files, use);
-    const check = isNeighbour ? warning(name, `${certificate} expired on ${expiry}`, '') : checkCertificate(files, use);
+    const judge = (): DoctorCheck => inUse.get(files) ?? checkCertificate(files, use);
+    if (expiry === null) return isNeighbour ? [] : judge();
+    const check = isNeighbour ? warning(name, `${certificate} expired on ${expiry}`, '') : judge();
     return whole === undefined ? check : withWholeRenewal(check, whole);
   });
   return [...new Map(checks.map((check) => [`${check.name} ${check.detail}`, check])).values()];
@@ -89,7 +98,10 @@ function judgeValidity(files: ConfiguredCertificate, leaf: X509Certificate, nowM
   const { name, certificate, renewal, usedBy = 'the member' } = files;
   const left = daysLeft(leaf, nowMs);
   const how = renewal === undefined ? '' : `: ${renewal}`;
-  const renew = `Renew ${certificate}, then restart ${usedBy} unless it reloads certificates${how}`;
+  const load = files.shownAt?.reloads.includes('certificate')
+    ? `reload ${usedBy} with SIGHUP`
+    : `restart ${usedBy} unless it reloads certificates`;
+  const renew = `Renew ${certificate}, then ${load}${how}`;
   if (left <= 0) {
     const expired = wrong(name, `expired on ${expiryDate(leaf)}, so members and clients reject it`, renew);
     return withRenewal(causedBy(CERTIFICATE_EXPIRED, expired), files);
@@ -153,17 +165,26 @@ function judgeIssuer(
 ): DoctorCheck | null {
   const authorities = readCertificates(name, ca, machine);
   if (!Array.isArray(authorities)) return authorities;
+  if (isIssuedBy(leaf, chain, authorities)) return null;
+  return wrong(name, `not issued by an authority in ${ca}`, 'Use the certificate and the authority of one cluster');
+}
+
+/** Follows the chain through the intermediate certificates until one was issued by one of the authorities. */
+export function isIssuedBy(
+  leaf: X509Certificate,
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): boolean {
   const issued = (certificate: X509Certificate, by: X509Certificate): boolean =>
     certificate.checkIssued(by) && certificate.verify(by.publicKey);
-  // Follow the chain through the intermediate certificates until one was issued by a trusted authority.
   let at = leaf;
   for (let steps = 0; steps <= chain.length; steps += 1) {
-    if (authorities.some((authority) => issued(at, authority))) return null;
+    if (authorities.some((authority) => issued(at, authority))) return true;
     const next = chain.find((other) => other !== at && issued(at, other));
     if (next === undefined) break;
     at = next;
   }
-  return wrong(name, `not issued by an authority in ${ca}`, 'Use the certificate and the authority of one cluster');
+  return false;
 }
 
 function judgeKey(
@@ -218,7 +239,12 @@ function readCertificates(name: string, file: string, machine: PemSource): X509C
   }
 }
 
-function expiryDate({ validTo }: X509Certificate): string {
+/** Empty if any of them cannot be read. */
+export function parseCertificates(text: string): X509Certificate[] {
+  return orElse(() => (text.match(PEM_PART) ?? []).map((part) => new X509Certificate(part)), []);
+}
+
+export function expiryDate({ validTo }: X509Certificate): string {
   return new Date(validTo).toISOString().slice(0, 10);
 }
 

@@ -40,10 +40,10 @@ function judgeDataGap({ dataGap, data }: HostServer, { isRunning }: ServerFacts)
 }
 
 async function checkServerAndVolume(
-  { server, member, data, fileSystem }: ContainerFacts,
+  { server, member, data, fileSystem, unloaded = [] }: ContainerFacts,
   dataDir: string,
 ): Promise<DoctorCheck[]> {
-  if (member === null) return judgeServer(server);
+  if (member === null) return [...judgeServer(server), ...unloaded];
   const own = await unlessFailed(checkMember(member, data, undefined));
   const checks = [
     judgeServer(server),

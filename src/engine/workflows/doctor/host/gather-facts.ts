@@ -21,7 +21,7 @@ import { SERVER_PROFILES } from '../../../sites/settings/launch.ts';
 import { NOT_READ, readHostData } from './host-data.ts';
 import type { ContainerFacts, DirectoryFacts, HostFacts, LogDisk } from './host-facts.ts';
 import { type DataSource, describeHostServer } from './host-subject.ts';
-import type { Member, MemberData } from './member-checks.ts';
+import { findUnloaded, type Member, type MemberData } from './member-checks.ts';
 import { ASK_SERVER_MS, failsToStart, LOG_LINES, readLastRun, type ServerFacts } from './server-checks.ts';
 import type { Subject, SubjectDirectory, SubjectServer } from './subject.ts';
 
@@ -50,6 +50,8 @@ export async function gatherFacts(subject: Subject, { access, ask }: GatherOptio
       ...setup,
       machine: machineOf(host, subject.program, nameOf),
       isRunning,
+      // A container on this machine may have a network of its own.
+      running: host === LOCAL_HOST && setup.launch?.isContained === true ? undefined : asRunning(server, pid),
       uid: kernel.uid ?? uidOf(kernel, subject.likelyUser),
     },
     server: {
@@ -84,22 +86,32 @@ export async function gatherContainerFacts(
   const server = await observeServer(describeHostServer(found), product, await found.service.isRunning(), access);
   if (found.dataGap !== undefined && knownDataDir(found) === null)
     return { server, data: notKnown('data', found.dataGap.error.message), member: null, fileSystem: null };
-  if (reads === 'nothing') return { server, data: NOT_READ, member: null, fileSystem: null };
-  const read = await unlessFailed(reads?.() ?? readHostData(files, server.isRunning, true).then(({ data }) => data));
-  const data = read ?? notKnown('data', 'no helper could read its volume');
-  const disk = read && (await unlessFailed(readFirstFileSystem(files.host, [files.dataDir])));
-  const member: Member = {
+  const configured = {
     machine: machineOf(host, null, String),
     product,
     usualPorts: [],
     config: { settings, locate },
     launch: null,
     configurationFile: null,
-    isRunning: server.isRunning && !hasEndedOnData(server, data),
+    isRunning: server.isRunning,
+    running: asRunning(server, null),
     uid: null,
   };
+  if (reads === 'nothing') {
+    const unloaded = (await unlessFailed(findUnloaded(configured))) ?? [];
+    return { server, data: NOT_READ, member: null, fileSystem: null, unloaded };
+  }
+  const read = await unlessFailed(reads?.() ?? readHostData(files, server.isRunning, true).then(({ data }) => data));
+  const data = read ?? notKnown('data', 'no helper could read its volume');
+  const disk = read && (await unlessFailed(readFirstFileSystem(files.host, [files.dataDir])));
+  const member: Member = { ...configured, isRunning: server.isRunning && !hasEndedOnData(server, data) };
   const setAside = (disk && (await unlessFailed(measureSetAside(files)))) ?? [];
   return { server, data, member, fileSystem: disk?.facts ?? null, setAside };
+}
+
+function asRunning({ isRunning, state }: ServerFacts, pid: number | null): Member['running'] {
+  const isListening = isRunning && state?.state !== 'closed' && state?.state !== 'silent' && state?.isMute !== true;
+  return isListening ? { pid, isUntrusted: state?.state === 'untrusted' } : undefined;
 }
 
 /** An entry point that starts the server on trial may go on waiting for it, so that the container still runs. */

@@ -43,6 +43,8 @@ export interface ContainerFacts extends Pick<HostFacts, 'server' | 'data'> {
   /** Null if its volume was not read. */
   readonly fileSystem: FileSystemFacts | null;
   readonly setAside?: readonly SetAside[];
+  /** If only its server was examined, the certificates that it has not loaded. */
+  readonly unloaded?: readonly DoctorCheck[];
 }
 
 export interface DirectoryFacts {

@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { Fact } from '../../../cluster/fact.ts';
 import { flagsOfTargets } from '../../../sites/containers/transport.ts';
 import { commandOn } from '../../../sites/transports.ts';
-import type { EndpointState } from '../../../live/endpoint-state.ts';
+import { type EndpointState, isRefused } from '../../../live/endpoint-state.ts';
 import { DELETED_FILES } from '../../../model/causes.ts';
 import { command, formatCommand, type ShellCommand, shellCommand } from '../../../model/command.ts';
 import { causedBy, type DoctorCheck, notKnown, wrong } from '../../../model/doctor-check.ts';
@@ -38,7 +38,7 @@ export function findLastCopy(server: RescueFacts | null): LastCopy | null {
 
 /** Most servers take a snapshot only while they have a leader. One that could not be asked is given the benefit. */
 export function givesSnapshot(state: EndpointState | null, { installation }: LastCopy): boolean {
-  if (state === null || state.state === 'serving' || state.state === 'denied') return true;
+  if (state === null || state.state === 'serving' || isRefused(state.state)) return true;
   return state.state === 'no-leader' && state.isMute !== true && installation.toSnapshot !== undefined;
 }
 

@@ -24,7 +24,8 @@ import type { ServerSettings } from '../../../sites/settings/read-settings.ts';
 import { orElse, unlessThrown } from '../../../system/or-else.ts';
 import { readPermitted } from '../../../system/permission.ts';
 import { RECOVER_ON_HOSTS } from '../cluster/outage.ts';
-import { type CertificateFiles, checkCertificates } from './certificates.ts';
+import { type CertificateFiles, checkCertificate, checkCertificates } from './certificates.ts';
+import { checkLoaded, type RunningServer } from './loaded-certificates.ts';
 import { NEEDS_ROOT } from './ownership.ts';
 import { type MemberPorts, memberPorts } from './ports.ts';
 
@@ -38,6 +39,8 @@ export interface Member {
   readonly launch: Launch | null;
   readonly configurationFile: string | null;
   readonly isRunning: boolean;
+  /** Set if its ports can be reached from its machine, so that it shows what it has loaded. */
+  readonly running?: RunningServer | undefined;
   /** The user that its server runs as, if that is known. */
   readonly uid: number | null;
 }
@@ -119,8 +122,7 @@ export async function checkMember(
   data: MemberData,
   given: Omit<CertificateFiles, 'name'> | undefined,
 ): Promise<MemberChecks> {
-  const { machine, product, uid } = member;
-  const rules = await product?.health.loadHostChecks?.();
+  const rules = await member.product?.health.loadHostChecks?.();
   const server = describeServer(member);
   const stored = typeof data === 'object' && 'ok' in data ? 'unread' : data;
   const [comparison, listeners = [], configured = []] = await Promise.all([
@@ -131,15 +133,38 @@ export async function checkMember(
   const own = configured.find(({ name }) => name === 'certificate');
   const all: ConfiguredCertificate[] =
     given === undefined ? configured : [{ name: 'certificate', names: own?.names ?? [], ...given }];
-  const paths = all.flatMap(({ certificate, key, ca, trusts = [] }) =>
-    [certificate, key ?? [], ca ?? [], trusts].flat(),
-  );
   return {
     content: judgeContent(member, data, comparison ?? {}),
     settings: comparison?.checks ?? [],
-    certificates: checkCertificates(all, { uid, nowMs: Date.now(), machine: await machine.files([...new Set(paths)]) }),
+    certificates: await examineCertificates(member, all),
     ports: memberPorts(listeners, member.usualPorts),
   };
+}
+
+/** Only the certificates that the running server has not loaded. It reads no others, and no data. */
+export async function findUnloaded(member: Member): Promise<DoctorCheck[]> {
+  const rules = await member.product?.health.loadHostChecks?.();
+  const shown = (await rules?.certificates(describeServer(member)))?.filter(({ shownAt }) => shownAt !== undefined);
+  return (await examineCertificates(member, shown ?? [])).filter(({ isUnloaded }) => isUnloaded === true);
+}
+
+async function examineCertificates(
+  { machine, uid, running }: Member,
+  all: readonly ConfiguredCertificate[],
+): Promise<DoctorCheck[]> {
+  const paths = all.flatMap(({ certificate, key, ca, trusts = [] }) =>
+    [certificate, key ?? [], ca ?? [], trusts].flat(),
+  );
+  const source = await machine.files([...new Set(paths)]);
+  const use = { uid, nowMs: Date.now(), machine: source };
+  if (running === undefined) return checkCertificates(all, use);
+  const inUse = all
+    .filter(({ shownAt }) => shownAt !== undefined)
+    .map(async (files) => {
+      const check = await checkLoaded(files, checkCertificate(files, use), running, { source, route: machine.route });
+      return [files, check] as const;
+    });
+  return checkCertificates(all, use, new Map(await Promise.all(inUse)));
 }
 
 function judgeContent(

@@ -108,7 +108,7 @@ function judgeState(own: EndpointState | null): DoctorCheck {
   if (own === null) return notKnown(name, 'its settings do not show how to ask it');
   if (own.state === 'serving') return good(name, own.isLeader ? 'it leads' : 'it knows a leader');
   const problem = own.problem ?? 'it does not answer';
-  if (['denied', 'silent', 'closed'].includes(own.state)) return notKnown(name, problem);
+  if (['denied', 'untrusted', 'silent', 'closed'].includes(own.state)) return notKnown(name, problem);
   const cause = CAUSE_OF_STATE[own.state] ?? (own.isMute === true ? causes.NO_ANSWER : causes.NO_LEADER);
   return wrong(name, problem, own.state === 'sealed' ? adviseOnSeal(own) : cause.repair);
 }

@@ -4,6 +4,7 @@ import { showTime } from '../../../model/measure-words.ts';
 import { openStatusReader } from '../../../sites/endpoints/ask-endpoint.ts';
 import type { WatchedFeed } from '../../repository/feed.ts';
 import type { Sources } from './gather.ts';
+import { isRefused } from '../../../live/endpoint-state.ts';
 
 const ASK_MS = 3000;
 
@@ -42,7 +43,7 @@ async function findOtherFeeder(sources: Sources, feed: WatchedFeed) {
 async function readOwnIndex({ survey, options }: Sources): Promise<number | 'unknown' | null> {
   const serving = survey.hosts.filter(({ state }) => state?.state === 'serving');
   const [first] = serving;
-  if (first === undefined) return survey.hosts.some(({ state }) => state?.state === 'denied') ? 'unknown' : null;
+  if (first === undefined) return survey.hosts.some(({ state }) => isRefused(state?.state)) ? 'unknown' : null;
   const ask = async (): Promise<number[]> => {
     const connection = await options.access.connection(serving.map(({ server }) => server));
     const reader = await openStatusReader(first.server.product, connection);
