@@ -13,6 +13,7 @@ import {
   readOutput,
   runOnce,
 } from '../steps/command-once.ts';
+import { readAboveTraces } from '../../sites/services/log-tail.ts';
 
 const ASK_MS = 5000;
 
@@ -108,8 +109,17 @@ export class HookService implements Service {
 
   /** The server's log is out of reach, so this is what the command that starts it has printed. */
   readLog(lines: number): Promise<string | null> {
-    const output = readOutput(this.setup.stateFile(this.setup.commands.start === undefined ? 'restart' : 'start'));
-    return Promise.resolve(output.trimEnd().split('\n').slice(-lines).join('\n') || null);
+    const file = this.setup.stateFile(this.setup.commands.start === undefined ? 'restart' : 'start');
+    return readAboveTraces(lines, async (depth) => {
+      const output = depth === null ? readOutput(file) : readOutput(file, depth * 128);
+      return (
+        output
+          .trimEnd()
+          .split('\n')
+          .slice(-(depth ?? lines))
+          .join('\n') || null
+      );
+    });
   }
 
   stateOf(verb: HookVerb): CommandState {

@@ -107,10 +107,10 @@ export function forgetCommand(file: string): void {
   fs.rmSync(file, { force: true });
 }
 
-/** The last 64 KB of what a command printed. */
-export function readOutput(file: string): string {
+/** The end of what a command printed, by default the last 64 KB. */
+export function readOutput(file: string, maxBytes = CHUNK_BYTES): string {
   const log = `${file}.log`;
-  return readAt(log, Math.max(0, sizeOf(log) - CHUNK_BYTES), Buffer.alloc(CHUNK_BYTES)).toString();
+  return readAt(log, Math.max(0, sizeOf(log) - maxBytes), Buffer.alloc(maxBytes)).toString();
 }
 
 /** Returns the variable with which a command that calls this tool gets its outcome recorded beside `file`. */

@@ -8,6 +8,8 @@ import type { ContainerHost } from './container-host.ts';
 import { reasonOf } from './engine.ts';
 import { endOf, hasProcess, type Inspected, isStopped } from './inspected.ts';
 import { containerRetirement, endRetirement } from './retirement.ts';
+import { readAboveTraces, tailArguments } from '../services/log-tail.ts';
+import { shellScript } from '../../system/shell-script.ts';
 
 /** Podman shows a container as stopped for a moment between two restarts, and a stop has no effect then. */
 const STOP_ATTEMPTS = 5;
@@ -93,9 +95,12 @@ export class ContainerService implements Service {
   /** @param since The log of a container holds all its starts. */
   async readLog(lines: number, since?: string): Promise<string | null> {
     const { machine, program } = await this.host.engine();
-    const words = [program, 'logs', `--tail=${lines}`, ...(since ? [`--since=${since}`] : []), this.host.containerName];
-    const { code, stdout } = await machine.run('exec "$@" 2>&1', words, { maxBytes: 16 * 1024 ** 2 });
-    return code === 0 ? stdout : null;
+    const script = shellScript('sites/shell/container-log.sh');
+    return readAboveTraces(lines, async (depth) => {
+      const args = [program, this.host.containerName, ...tailArguments(lines, depth), since ?? ''];
+      const { code, stdout } = await machine.run(script, args, { maxBytes: 16 * 1024 ** 2 });
+      return code === 0 ? stdout : null;
+    });
   }
 
   private async bringDown(before: Inspected): Promise<Inspected> {

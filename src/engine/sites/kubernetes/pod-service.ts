@@ -17,6 +17,7 @@ import { endInPod } from './pod-end.ts';
 import { START_FAULTS } from './pod-standing.ts';
 import { type ImageChange, imagePatch, isStopped, NUDGED, stopOf, withoutStopMark, withStopMark } from './stop-mark.ts';
 import type { Workload } from './workload.ts';
+import { readAboveTraces } from '../services/log-tail.ts';
 
 /** The kubelet looks at a failing pod only every ten seconds, unless the pod changes. */
 const NUDGE_MS = 400;
@@ -172,7 +173,9 @@ export class PodService implements Service {
   }
 
   readLog(lines: number): Promise<string | null> {
-    return this.workload.api.readLog(this.host.name, this.container, lines);
+    const read = (count: number) => this.workload.api.readLog(this.host.name, this.container, count);
+    // The API server cannot leave out the stacks. It sends the first MiB of the lines, which has about this many.
+    return readAboveTraces(lines, (depth) => read(depth === null ? lines : Math.min(depth, 12_000)));
   }
 
   private async look(): Promise<Pod | null> {

@@ -9,6 +9,7 @@ import { reasonInLog } from './server-log.ts';
 import { POLLING, SERVICE_LIMITS, serviceFailure, watchSettling } from './service-waits.ts';
 import { EndedAtStartError } from './start-failure.ts';
 import type { Service } from './service.ts';
+import { readAboveTraces, tailArguments } from './log-tail.ts';
 
 /** The service of a server that nothing known supervises. It can only be watched. */
 export function unknownService(host: Host, program: string, findProcesses: FindProcesses): Service {
@@ -26,9 +27,15 @@ export function unknownService(host: Host, program: string, findProcesses: FindP
     async start() {
       if (!(await isRunning())) throw unknownServiceError(host, program);
     },
-    readLog: async (lines) =>
-      (await host.run(shellScript('sites/shell/usual-log.sh'), [program, String(lines)])).stdout || null,
+    readLog: (lines) => readTail(host, 'sites/shell/usual-log.sh', [program], lines),
   };
+}
+
+function readTail(host: Host, script: string, args: readonly string[], lines: number): Promise<string | null> {
+  return readAboveTraces(
+    lines,
+    async (depth) => (await host.run(shellScript(script), [...args, ...tailArguments(lines, depth)])).stdout || null,
+  );
 }
 
 export function unknownServiceError(host: Host, program: string): UnknownServiceError {
@@ -56,9 +63,7 @@ export function commandService(
   limits = SERVICE_LIMITS,
 ): Service {
   const readOutput = async (verb: string, lines: number): Promise<string | null> =>
-    (
-      await host.run(shellScript('sites/shell/command-output.sh'), [`${program}-${verb}`, String(lines)])
-    ).stdout.trim() || null;
+    (await readTail(host, 'sites/shell/command-output.sh', [`${program}-${verb}`], lines))?.trim() || null;
 
   /** Runs a command until `isDone`. Returns null then, and otherwise what became of the command. */
   const runUntil = async (

@@ -14,9 +14,11 @@ const TROUBLE = /error|fail|refused|cannot|denied|invalid|not found|no such|not 
 const OF_SYSTEMD =
   /\bsystemd\[\d+\]:|^(?:Start(?:ing|ed) |Stopp(?:ing|ed) |Failed to start |\S+\.service: (?!Failed (?:at step|to )))/;
 
-/** The calls in a stack trace of Go. They are not indented, and may have names such as Panic. */
+/** The calls in a stack trace of Go, which may have names such as Panic, and their places. */
 const GO_FRAME =
-  /^(?:goroutine \d+ .*:|created by \S+(?: in goroutine \d+)?|panic\(.*\)|[\w/.-]+\.[\w.()*[\]-]+\(.*\))$/;
+  /^(?:goroutine \d+ .*:|created by \S+(?: in goroutine \d+)?|panic\(.*\)|[\w/.-]+\.[\w.()*[\]-]+\(.*\)|\s*\S+\.(?:go|s):\d+(?: \+0x[\da-f]+)?(?: fp=.*)?)$/;
+/** Consul and Nomad indent the records of their start. */
+const INDENTED_RECORD = /^[ \t]+(?=\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:|\{"@)/gm;
 
 /** The further lines of an error: the items of a list, hclog's values of several lines, and Vault's API errors. */
 const REST_OF_ERROR = /\n\s*(?:\|[\s|]*|(?=\* |URL: |Code: |error=))/g;
@@ -32,6 +34,7 @@ export function areOfSystemd(lines: readonly string[]): boolean {
 /** Picks the record of a log that most likely says why a server ended, and shortens it. */
 export function reasonInLog(log: string | null, isKnownEnd: IsKnownEnd = () => false): string | null {
   const all = (log ?? '')
+    .replaceAll(INDENTED_RECORD, '')
     .replaceAll(REST_OF_ERROR, ' ')
     .split('\n')
     .filter((line) => line.trim() !== '');
@@ -48,7 +51,8 @@ export function reasonInLog(log: string | null, isKnownEnd: IsKnownEnd = () => f
 /** The same, but only a record with which a program ends. */
 export function fatalInLog(log: string | null): string | null {
   const isOwn = (line: string): boolean => !/^\s+[^\s=]/.test(line) && !OF_SYSTEMD.test(line) && !GO_FRAME.test(line);
-  return (log ?? '').split('\n').some((line) => isOwn(line) && FATAL.test(line)) ? reasonInLog(log) : null;
+  const lines = (log ?? '').replaceAll(INDENTED_RECORD, '').split('\n');
+  return lines.some((line) => isOwn(line) && FATAL.test(line)) ? reasonInLog(log) : null;
 }
 
 /** A logger that panics repeats its message without the error, which only the record before that has. */

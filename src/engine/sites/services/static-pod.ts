@@ -1,6 +1,5 @@
 import path from 'node:path';
 import { PartialError } from '../../errors.ts';
-import { printable } from '../../model/control-characters.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
@@ -9,6 +8,10 @@ import { findDataDir, listPods, parkedManifestPath, type PodIdentity, readPodIde
 import { killProcesses } from '../processes.ts';
 import type { Retirement, Service } from './service.ts';
 import { runTask } from '../task.ts';
+import { readAboveTraces, tailArguments } from './log-tail.ts';
+import { reasonInLog } from './server-log.ts';
+
+const LOG_LINES = 60;
 
 export interface StaticPodOptions {
   /** Where the kubelet keeps the logs of pods. */
@@ -133,20 +136,22 @@ class StaticPod implements Service {
     state ??= await this.watch(pod, startMs, wasTried);
     if (state !== null && (isAlive(state) || (await this.watch(pod, noticeMs / 4, isAlive)) !== null)) return;
 
-    const lastLine = state === null ? '' : printable(((await this.readLog(1)) ?? '').trim());
+    const reason = state === null ? null : reasonInLog(await this.readLog(LOG_LINES));
     throw new PartialError(
       state === null
         ? `${this.host.name}: the kubelet does not start ${this.manifestPath}`
-        : `${this.host.name}: ${pod.program} ended right after its start${lastLine === '' ? '' : `: ${lastLine}`}`,
+        : `${this.host.name}: ${pod.program} ended right after its start${reason === null ? '' : `: ${reason}`}`,
       `Read ${state === null ? 'the log of the kubelet' : `its log in ${this.options.logs}`} there, then run the same command again`,
     );
   }
 
   async readLog(lines: number): Promise<string | null> {
-    const { code, stdout } = await this.host.run(shellScript('sites/shell/pod-log.sh'), [
-      ...this.logArguments(await this.identifyPod()),
-      String(lines),
-    ]);
+    const place = this.logArguments(await this.identifyPod());
+    return readAboveTraces(lines, (depth) => this.readTail([...place, ...tailArguments(lines, depth)]));
+  }
+
+  private async readTail(args: readonly string[]): Promise<string | null> {
+    const { code, stdout } = await this.host.run(shellScript('sites/shell/pod-log.sh'), args);
     // The container runtime puts the time, the stream and a tag before each line. `P` tags a line that continues.
     return code === 0
       ? stdout.replaceAll(/^\S+ std(?:out|err) (?:P (.*)\n|F ?)/gm, (_all, part?: string) => part ?? '')

@@ -14,13 +14,12 @@ import type { Service } from './service.ts';
 import { unitProperty, withUnitNeighbours } from './unit-neighbours.ts';
 import type { ShellCommand } from '../../model/command.ts';
 import { commandOn } from '../transports.ts';
+import { readAboveTraces, tailArguments } from './log-tail.ts';
 
 const SHOW =
   'systemctl show -p ActiveState -p SubState -p Result -p ExecMainStatus,ExecMainCode,MemoryMax -p Job -- "$1"';
 
 const STOP = 'systemctl stop --no-block -- "$1"';
-
-const LOG = 'journalctl --no-pager --quiet --all -o cat -n "$2" ${3:+"--since=@$3"} -u "$1"';
 
 /** The cluster may be down until the stop is noticed, and asking systemd costs little. */
 const STOP_POLLING = { intervalMs: 25, maxIntervalMs: 100 } as const;
@@ -87,9 +86,12 @@ function findBlock({ name: host, target }: Host, unit: string, shown: string): R
   return refusal(`cannot be started, because ${value('Missing')} does not exist`, 'Put that file back');
 }
 
-export async function readUnitLog(host: Host, unit: string, lines: number, since = ''): Promise<string | null> {
-  const { code, stdout } = await host.run(LOG, [unit, String(lines), since], { maxBytes: 16 * 1024 ** 2 });
-  return code === 0 && stdout.trim() !== '' ? stdout : null;
+export function readUnitLog(host: Host, unit: string, lines: number, since = ''): Promise<string | null> {
+  return readAboveTraces(lines, async (depth) => {
+    const args = [unit, ...tailArguments(lines, depth), since];
+    const { code, stdout } = await host.run(shellScript('sites/shell/unit-log.sh'), args, { maxBytes: 16 * 1024 ** 2 });
+    return code === 0 && stdout.trim() !== '' ? stdout : null;
+  });
 }
 
 /** @param unit The full name, such as `etcd.service`. */

@@ -1,3 +1,5 @@
-# Prints the end of a pod's log. Takes the arguments of pod-find-log.sh, and the number of lines.
+# Prints the end of a pod's log. Takes the arguments of pod-find-log.sh, and the two numbers of last_lines.
 . ./pod-find-log.sh
-[ -n "$log" ] && tail -n "$4" "$log" | tail -c 262144
+. ./log-tail.sh
+read_log() { tail -n "$1" "$log"; }
+[ -n "$log" ] && last_lines "$4" "$5" read_log | tail -c 262144
