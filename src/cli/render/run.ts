@@ -11,6 +11,7 @@ import type { Lines, Style } from './style.ts';
 const ACTIONS: Readonly<Record<HostAction, string>> = {
   keep: 'nothing',
   start: 'start it',
+  wait: 'wait until it is a healthy voter',
   recover: 'back up, make a cluster of one',
   restore: 'restore the snapshot here',
   rejoin: 'set its data aside, add it again',

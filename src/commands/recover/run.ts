@@ -259,7 +259,7 @@ Exits 0 when the cluster has all its voters and they are healthy, 8 while voters
           severe: severe ?? (isGuided ? 'it starts servers' : null),
           preview: (style) => [...screen(style), '', `  ${nameConfirmation(preview)}: ${preview.confirm}`],
         });
-    const removal = removeExtraMember(preview, flags);
+    const removal = removeExtraMembers(preview, flags);
     if (consent === 'preview')
       return {
         data: preview,
@@ -386,13 +386,13 @@ function answerConflict(
   };
 }
 
-/** The preview of the removal, through the hosts that answer. */
-function removeExtraMember({ extraMember, hosts }: RunReport, flags: RunFlags): ToolCommand[] {
-  if (extraMember === undefined) return [];
+/** The preview of each removal, through the hosts that answer. */
+function removeExtraMembers({ extraMembers = [], hosts }: RunReport, flags: RunFlags): ToolCommand[] {
   const isLost = (target: string): boolean =>
     hosts.some(({ host, action }) => action === 'missing' && host === target.replace(/^.*@/, ''));
   const host = flags.host && splitCommas(flags.host).filter((target) => !isLost(target));
-  return [command('member remove', [extraMember], givenFlags(clusterFlags, withJoinedLists({ ...flags, host })))];
+  const cluster = givenFlags(clusterFlags, withJoinedLists({ ...flags, host }));
+  return extraMembers.map((member) => command('member remove', [member], cluster));
 }
 
 /** If every named host is a healthy voter, the same command can end only with a smaller target. */

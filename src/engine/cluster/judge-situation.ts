@@ -9,13 +9,18 @@ import type { Decision } from './situation/decision.ts';
 import { type CourseFacts, NO_RUN } from './situation/facts.ts';
 import { type ClusterView, findBlindSpot, mayBeLost } from './view.ts';
 
+/** `refusal` is set if the situation is unknown for a reason that would also stop `recover run`. */
+export type JudgedSituation = Fact<Decision> & { readonly refusal?: InspectorError };
+
 /** Says what `recover run` would find on these hosts without any flag, for a command that only reports. */
 export async function judgeSituation<Server>(
   view: ClusterView<Server>,
   product: Product,
   answers: ClusterAnswers<Server>,
-): Promise<Fact<Decision>> {
+): Promise<JudgedSituation> {
   const blindSpot = findBlindSpot(view);
+  if (blindSpot !== undefined && view.hosts.some(({ denial }) => denial === blindSpot))
+    return { ...unknown(blindSpot.message), refusal: blindSpot };
   if (blindSpot !== undefined || view.hosts.length === 0) return unknown(blindSpot?.message ?? 'no host answers');
   const facts: CourseFacts = {
     product: describeProduct(product),
@@ -47,5 +52,5 @@ export async function judgeSituation<Server>(
   const { decision, forecast } = decided;
   // An obstacle to a recovery, such as voters that answer elsewhere, leaves it open whether one is needed.
   const [obstacle] = decision.situation === 'recover' ? forecast.obstacles : [];
-  return obstacle === undefined ? observed(decision) : unknown(obstacle.message);
+  return obstacle === undefined ? observed(decision) : { ...unknown(obstacle.message), refusal: obstacle };
 }

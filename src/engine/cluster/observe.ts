@@ -30,6 +30,7 @@ const ASK_AGAIN_MS = 12_000;
 /** Long enough for most elections. */
 const SETTLE_MS = 6000;
 const PAUSE_MS = 500;
+const DENIAL_MS = 2000;
 
 /** The ways to look at a server on any platform. None of them changes anything. */
 export interface Probes<Server> {
@@ -81,8 +82,9 @@ export async function observeCluster<Server>(
   };
   const results = await Promise.all(servers.map((server) => resultOrError(look(server))));
   const failures = results.filter((result) => result instanceof InspectorError);
-  const first = results.flatMap((result) => (result instanceof InspectorError ? [] : [result]));
-  if (depth === 'identity') return { hosts: first, failures };
+  const asked = results.flatMap((result) => (result instanceof InspectorError ? [] : [result]));
+  if (depth === 'identity') return { hosts: asked, failures };
+  const first = await confirmDenials(asked, probes);
   const readWorkload = () => first[0] && probes.readWorkload?.(first[0].server);
   // A server that is far behind does not know the token either, and its pod may show why.
   if (first.some(({ denial }) => denial !== undefined))
@@ -182,6 +184,26 @@ function deniedError(host: string, { state, problem, endpoint }: EndpointState):
     'Give certificates with --cacert, --cert and --key, or a token with --token-file. ' +
       "If the server's own certificate is at fault, doctor with the same hosts names the file. Nothing was changed",
   );
+}
+
+/** A server that has just started knows a token only once it has applied its log. */
+async function confirmDenials<Server>(first: readonly ObservedHost<Server>[], probes: Probes<Server>) {
+  const { nowMs, pause } = probes.clock;
+  const isDoubtful = ({ state, denial }: ObservedHost<Server>): boolean =>
+    denial !== undefined && state?.state === 'serving';
+  // If another server takes the token, it is a good one, and only has to arrive.
+  const isAccepted = (hosts: readonly HostFacts[]): boolean => hosts.some((host) => provenCluster(host) !== null);
+  const startedAt = nowMs();
+  let hosts = first;
+  while (hosts.some(isDoubtful) && nowMs() - startedAt < shareOfTime(isAccepted(hosts) ? SETTLE_MS : DENIAL_MS)) {
+    await pause(PAUSE_MS);
+    const askAgain = async (host: ObservedHost<Server>): Promise<ObservedHost<Server>> => {
+      const { denial: _denial, ...rest } = host;
+      return isDoubtful(host) ? { ...rest, ...(await askServer(host.server, probes)) } : host;
+    };
+    hosts = await Promise.all(hosts.map(askAgain));
+  }
+  return hosts;
 }
 
 /** Asks again, with a longer limit, for as long as the answers may only be late. */

@@ -116,6 +116,14 @@ export interface VoteMigration {
   isEnabled(options: CallOptions): Promise<boolean>;
 }
 
+/** How long a server has to be healthy before its cluster gives it a vote. */
+export interface PromotionDelay {
+  readonly ms: number;
+  readonly setting: string;
+  /** The command of the product's own client that sets the usual delay. */
+  readonly shorten: string;
+}
+
 /** The space that the database of one member uses. */
 export interface MemberSpace {
   readonly member: MemberId;
@@ -252,6 +260,8 @@ export interface LiveCluster {
   clientVersions?(options: CallOptions): Promise<string[] | null>;
   /** Absent if no edition of the product has it. */
   voteMigration?(): VoteMigration;
+  /** Absent if the operator promotes the members. */
+  promotionDelay?(options: CallOptions): Promise<PromotionDelay>;
   /** Absent if members enable the features of a new version by themselves. */
   raising?(): FeatureRaising;
   /** The active alarms, one sentence each. */

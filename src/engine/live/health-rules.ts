@@ -33,6 +33,8 @@ export interface HealthRules {
   readonly versionQuery: { readonly argument: string; readonly pattern: RegExp } | null;
   /** Whether a member's certificate must name the host that the other members connect to. */
   readonly certificateNamesHost: boolean;
+  /** Set if the members make their own certificates for each other, and use their files only for clients. */
+  readonly issuesPeerCertificates?: true;
   readonly addsMemberWhileOneIsDown: boolean;
   /** Whether a server can join a cluster that runs a newer minor version. */
   readonly joinsNewerCluster: boolean;

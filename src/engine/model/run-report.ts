@@ -9,8 +9,8 @@ import type { StateAsOf } from './state-as-of.ts';
 /** What `recover run` does, from the least to the most invasive. With `conflict`, a person has to decide. */
 export type Situation = 'healthy' | 'start' | 'replace' | 'recover' | 'restore' | 'conflict';
 
-/** What happens on one host. */
-export type HostAction = 'keep' | 'start' | 'recover' | 'restore' | 'rejoin' | 'join' | 'missing';
+/** What happens on one host. With `wait`, its server runs, and is not a healthy voter yet. */
+export type HostAction = 'keep' | 'start' | 'wait' | 'recover' | 'restore' | 'rejoin' | 'join' | 'missing';
 
 export interface HostRow {
   readonly host: string;
@@ -173,7 +173,9 @@ export interface RunReport {
   readonly unevenBlocks?: readonly string[];
   /** The part of `risks` that the operator has to do after the run. */
   readonly followUps?: readonly string[] | undefined;
-  /** Set if the only member that is down has no host, and can be removed instead of replaced. */
+  /** The members that are down, have no host, and can be removed instead of replaced. Absent if there are none. */
+  readonly extraMembers?: readonly string[] | undefined;
+  /** The one of them to remove first. */
   readonly extraMember?: string | undefined;
   /** Set if pods cannot be reached. */
   readonly missingPods?: readonly MissingPod[] | undefined;

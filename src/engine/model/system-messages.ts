@@ -214,6 +214,9 @@ export const FAILED_STARTS: readonly KnownMessage[] = [
 /** Stands for each record whose level is fatal, and that has no known message. */
 export const UNEXPLAINED_END: KnownMessage = fatal('any other fatal error', causes.UNKNOWN);
 
+/** Stands for the event `installed`, if that keeps being repeated. */
+export const REPEATED_INSTALLS: KnownMessage = fault('one installed snapshot after another', logged.SNAPSHOT_LOOP);
+
 export const SYSTEM_EVENTS: LogRules['events'] = {
   start: ['.service: Scheduled restart job'],
 };

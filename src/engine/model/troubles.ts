@@ -109,6 +109,7 @@ export interface KnownMessage {
  * - `joined`, `unsealed`, `disarmed`: it has become a member, is unsealed, or an alarm has ended.
  * - `peer`: the peer that it names is back, or is no longer a member.
  * - `served`: a client has got an answer.
+ * - `installed`: it has installed a snapshot from its leader.
  */
 export type LogEvent =
   | 'start'
@@ -120,7 +121,8 @@ export type LogEvent =
   | 'unsealed'
   | 'disarmed'
   | 'peer'
-  | 'served';
+  | 'served'
+  | 'installed';
 
 /**
  * What the words of a record, or another record of its member, add to the cause of a known message. The first reading

@@ -132,22 +132,19 @@ describe('an authority that etcd has not loaded', function () {
   this.timeout(300_000);
   const bed = useBed({ product: 'etcd', electionMs: 2000 });
 
-  it('is loaded by restarts of one member at a time', async () => {
+  it('gets a restart only where the others would take the member back', async () => {
     await renewAuthority(bed());
-    for (const left of [3, 2, 1]) {
-      const { next } = await waitFor(`${left} members with the old authority`, async () => {
-        const answer = await doctor(bed());
-        const { cause, servers } = answer.data.diagnosis ?? {};
-        assert.deepEqual(
-          [cause, servers?.length, answer.next.length],
-          ['certificate-not-loaded', left, 1],
-          answer.said,
-        );
-        return answer;
-      });
-      assert.equal(next[0].match(/systemctl restart/g).length, 1);
-      await type(bed(), next[0]);
-    }
+    const all = await doctor(bed());
+    assert.deepEqual([all.data.diagnosis?.cause, all.next], ['certificate-not-loaded', []], all.said);
+    assert.match(all.data.diagnosis.repair, /refused until a majority has been restarted/);
+    for (const n of [1, 2]) await onHost(bed(), 'systemctl restart --no-block $unit', n);
+    const { next } = await waitFor('one member with the old authority', async () => {
+      const answer = await doctor(bed());
+      assert.deepEqual([answer.data.diagnosis?.servers, answer.next.length], [['etcd-3'], 1], answer.said);
+      return answer;
+    });
+    assert.match(next[0], /etcd-3 .*systemctl restart/);
+    await type(bed(), next[0]);
     await untilWell(bed());
   });
 });

@@ -41,6 +41,13 @@ export async function type(bed: Bed, line: string, followsUp = true): Promise<vo
   for (const [at, step] of next.slice(0, last + 1).entries()) await type(bed, step, at === last);
 }
 
+/** A preview that `doctor` prints as its first command must neither refuse nor be without a next step. */
+async function assertHasWork(bed: Bed, line: string): Promise<void> {
+  const { code, stdout, stderr } = await bed.laptop(`${line} --json`);
+  assert.equal(code, 0, stdout + stderr);
+  assert.notDeepEqual(JSON.parse(stdout).next, [], stdout);
+}
+
 /** A bed that is made anew only after a test has failed, because every other test ends with a healthy cluster. */
 export function useHealingBed(product: BedOptions['product'], more: Partial<BedOptions> = {}): () => Bed {
   const bed = useBed({ product, electionMs: 2000, ...more });
@@ -70,7 +77,8 @@ export async function breakAndRepair(bed: Bed, breakage: Breakage, meanwhile?: (
   assert.equal(data?.diagnosis?.cause, cause, said);
   if (says !== undefined) assert.match(JSON.stringify(data.diagnosis), says);
   assert.notEqual(exit.code, 0, said);
-  assert.notEqual(next.length, 0, said);
+  assert.ok(next.length > 0 || byHand !== undefined, said);
+  if (next[0]?.includes('recover run') && byHand === undefined) await assertHasWork(bed, next[0]);
   if (fails !== undefined)
     assert.deepEqual([exit.code, data.checks?.find(({ name }) => name === fails)?.ok], [3, false], said);
   if (hasRemedy) assert.deepEqual([next.length, /usual repair has been made/.test(said)], [1, true], said);

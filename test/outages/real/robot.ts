@@ -148,7 +148,12 @@ async function playRound(stage: Stage, operation: Operation): Promise<void> {
     await waitForService(stage);
     return;
   }
-  for (const printed of answer.next) {
+  if (answer.next.some((printed) => printed.includes('--snapshot <file>'))) {
+    operation.end = 'needs backup';
+    return;
+  }
+  const lastResort = /raft-inspector recover run .*--replace \S+/.exec(diagnosis?.repair ?? '') ?? [];
+  for (const printed of answer.next.length > 0 ? answer.next : lastResort) {
     let line: string | null = printed;
     for (let count = 0; count < CHAIN_LENGTH && line !== null && operation.end === null; count++)
       line = await takeStep(stage, operation, line);

@@ -272,20 +272,21 @@ function lossStatement(
 
 function unboundedStatement(
   question: LossQuestion,
-  { safeTo }: Pick<LossReport, 'safeTo'>,
+  { safeTo, inDoubt }: Pick<LossReport, 'safeTo' | 'inDoubt'>,
   doubt: string | null,
   hasOnlyNoops: boolean,
 ): string {
   const { member, evidence } = question.source;
   const after = describeLater(question);
-  const lacksIndex = lacksCommitIndex(evidence);
-  // "No entry is known to be committed" would read like a total loss, and only says what the store does not record.
-  if (safeTo === 0 && doubt !== null && lacksIndex)
-    return `The whole log of ${member.label} is kept, which is ${doubt}; ${after}.`;
+  // Which entries are known to be committed only says what the store does not record, and they are all kept.
+  if (doubt !== null && lacksCommitIndex(evidence))
+    return `Every write that ${member.label} has received is kept, up to entry ${inDoubt?.to}; ${after}.`;
   const safe =
     safeTo === 0 ? 'No entry is known to be committed' : `${describeSafeRange(evidence.doubt, safeTo)} is safe`;
-  const likely = lacksIndex ? 'most of it was certainly committed' : 'may have been acknowledged';
-  const kept = doubt === null ? '' : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : likely}`;
+  const kept =
+    doubt === null
+      ? ''
+      : `; ${doubt} is kept, and ${hasOnlyNoops ? 'holds no client data' : 'may have been acknowledged'}`;
   return `${safe}${kept}; ${after}.`;
 }
 

@@ -2,6 +2,7 @@ import type { InspectorError } from '../../errors.ts';
 import type { HostAction, OldVoters, RunReport, Situation } from '../../model/run-report.ts';
 import type { Salvage } from '../../model/salvage.ts';
 import type { Health, Loss, WritesAtRisk } from '../verdicts.ts';
+import type { LostMember } from './lost-members.ts';
 
 /** A member whose data records a peer address that does not lead to its host. */
 export interface Move {
@@ -13,7 +14,7 @@ export interface Move {
 /** What happens on a host that can be reached. */
 export interface HostDecision {
   readonly host: string;
-  readonly action: Exclude<HostAction, 'missing'>;
+  readonly action: Exclude<HostAction, 'missing' | 'wait'>;
   /** What was found there, in a few words. */
   readonly found: string;
   readonly move?: Move;
@@ -21,6 +22,8 @@ export interface HostDecision {
   readonly relation?: DiskRelation;
   /** Set if it is started only once the others have a leader. */
   readonly startsLast?: true;
+  /** Set with `start` if its server runs and answers, so that it is only waited for. */
+  readonly isRunning?: true;
   /** Set if its server is stopped at once, instead of when its turn to join comes. */
   readonly stopsFirst?: true;
 }
@@ -68,8 +71,10 @@ export interface Draft {
   readonly salvage?: Salvage;
   /** Set if `--salvage` would allow a partial result. */
   readonly offersSalvage?: true;
-  /** A member that is down and has no host, and without which the cluster tolerates as many failures as intended. */
-  readonly extraMember?: string;
+  /** The members that are down and have no host, if there is nothing else to do. */
+  readonly lostMembers?: readonly LostMember[];
+  /** Those of them that are better removed than kept. */
+  readonly extraMembers?: readonly string[];
   /** What a rebuild may lose. */
   readonly rebuildLoss: RunReport['loss'] | null;
   /** With `recover`, the parts of the loss that no ranking of disks shows. */

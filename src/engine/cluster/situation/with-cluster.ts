@@ -15,6 +15,7 @@ import type { Deliberation } from './deliberation.ts';
 import { fromDisks, needsNewLog, noteCutCommands, renewLog } from './from-disks.ts';
 import { findLead, isAhead, isForeign, relateDisk } from './judge.ts';
 import { findCopies, findMember, type ReadDisk, recordedMember, type ServingCluster } from './members.ts';
+import { adviseRemoval, listExtra, listLost } from './lost-members.ts';
 
 type Diverged = Extract<Health, { verdict: 'diverged' }>;
 
@@ -126,9 +127,14 @@ function decideHosts(notes: Deliberation, cluster: ServingCluster): HostDecision
   noteMovedStarters(notes, starters, cluster);
   return judged.map(({ host, action }) => {
     const isUnreachable = notes.moves.has(host) && !notes.facts.product.learnsNewAddresses;
-    if (action !== 'rejoin' && !isUnreachable) return notes.act(host, action);
+    if (action !== 'rejoin' && !isUnreachable)
+      return { ...notes.act(host, action), ...(action === 'start' && isAnswering(host) && { isRunning: true }) };
     return { ...notes.join(host), ...(isStray(notes, host, cluster) && { stopsFirst: true }) };
   });
+}
+
+function isAnswering({ isRunning, state }: HostFacts): boolean {
+  return isRunning && (state?.state === 'serving' || state?.state === 'no-leader');
 }
 
 /** A server that runs outside the cluster could pose as a member, or win the vote of a host that has just been emptied. */
@@ -325,21 +331,15 @@ function summarise(notes: Deliberation, list: MemberList, hosts: readonly HostDe
   };
   if (replaced.length > 0)
     return { ...course, situation: 'replace', summary: `${state}, and ${showList(replaced)} must be added to it.` };
+  if (started.length > 0 && hosts.every(({ action, isRunning }) => action === 'keep' || isRunning))
+    return { ...course, situation: 'start', summary: `${state}, and waits for ${showList(started)}.` };
   if (started.length > 0)
     return { ...course, situation: 'start', summary: `${state}, and the data on ${showList(started)} is intact.` };
   if (down.length === 0 && health.verdict === 'healthy')
     return { ...course, situation: 'healthy', summary: `${state}.` };
   const summary = `${state}, and no host is there to take the place of ${showList(down)}.`;
-  const extra = findExtraMember(list, hasHost);
-  if (extra === undefined) return { ...course, situation: 'replace', summary };
-  notes.risks.push(`The cluster does not need ${extra}. If that member is not coming back, remove it.`);
-  return { ...course, situation: 'replace', summary, extraMember: extra };
-}
-
-/** An even number of voters tolerates no more failures than one voter fewer, and a learner adds nothing to that. */
-function findExtraMember({ members }: MemberList, hasHost: (member: LiveMember) => boolean): string | undefined {
-  const { voters } = toleranceOf(members);
-  const [lost, ...more] = members.filter(({ healthy }) => !healthy);
-  if (lost === undefined || more.length > 0 || hasHost(lost)) return undefined;
-  return lost.role !== 'voter' || voters % 2 === 0 ? lost.name || lost.id : undefined;
+  const lostMembers = listLost(list, hasHost);
+  const extraMembers = listExtra(list, lostMembers);
+  if (extraMembers.length > 0) notes.risks.push(adviseRemoval(extraMembers));
+  return { ...course, situation: 'replace', summary, lostMembers, extraMembers };
 }

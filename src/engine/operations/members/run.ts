@@ -19,6 +19,7 @@ import { type Clock, waitUntil } from '../../system/wait.ts';
 import { productNamed } from '../../products/index.ts';
 import { commandText } from '../../model/command.ts';
 import { retryChange } from '../../live/retry-change.ts';
+import { lagWatch, voteWatch } from './futile-waits.ts';
 
 /** The result of a step. */
 export interface StepReport {
@@ -211,13 +212,19 @@ const ASK_MS = 2000;
 export async function waitForMember(
   cluster: LiveCluster,
   id: MemberId,
-  options: WaitOptions & { readonly address?: string | undefined },
+  options: WaitOptions & {
+    readonly address?: string | undefined;
+    /** Ends the wait once the lag of the member has grown for this long. */
+    readonly fallsBehindMs?: number;
+  },
 ): Promise<{ list: MemberList; member: LiveMember; waitedMs: number }> {
   const { joinsByItself } = productNamed(cluster.kind).membership;
   const startedAt = options.nowMs();
   let mark: LogIndex | null = null;
   let seen = 'no member of the cluster answered';
   let name = id;
+  const watchLag = lagWatch(options.fallsBehindMs ?? Infinity);
+  const explainVote = voteWatch(cluster, options.timeoutMs);
   const check = async (leftMs: number): Promise<{ list: MemberList; member: LiveMember } | null> => {
     const list = await unlessUnreachable(cluster.memberList({ timeoutMs: Math.min(ASK_MS, leftMs) }));
     if (list === null) return null;
@@ -235,6 +242,8 @@ export async function waitForMember(
       return { list, member };
     seen = describeProgress(list, member, mark);
     name = nameOf(list, member.id);
+    watchLag(name, member, options.nowMs());
+    seen = (await explainVote(name, member)) ?? seen;
     options.progress?.(seen);
     return null;
   };

@@ -33,6 +33,7 @@ import {
 import { withConnection } from '../../live/with-connection.ts';
 import { configuredIdentity } from '../observe/probes.ts';
 import { retryChange } from '../../live/retry-change.ts';
+import { voteWatch } from '../members/futile-waits.ts';
 
 export interface JoinOptions extends StartOptions {
   /** The servers that are healthy members now. */
@@ -322,6 +323,7 @@ class Join {
     await this.cluster.close();
     this.cluster = wider;
     const checkProcess = watchProcess(server);
+    const explainVote = voteWatch(wider, options.timeoutMs);
     let seen = 'the cluster does not list it';
     const check = async (): Promise<string | null> => {
       await checkProcess();
@@ -331,7 +333,8 @@ class Join {
           ? this.findOwn(list).find(({ healthy }) => healthy)
           : list.members.find(({ id }) => id === memberId);
       if (member?.healthy === true && member.role === 'voter') return member.id;
-      if (member !== undefined) seen = member.problem ?? 'it has no vote yet';
+      if (member !== undefined)
+        seen = member.problem ?? (await explainVote(server.host.name, member)) ?? 'it has no vote yet';
       options.progress?.(`waiting for ${server.host.name} to become a voter: ${(await this.watch()) ?? seen}`);
       if (member?.healthy === true && !server.product.membership.joinsByItself)
         await this.change({ kind: 'promote', id: member.id }, list.clusterId, () =>

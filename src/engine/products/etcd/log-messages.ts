@@ -452,6 +452,7 @@ export const logRules: LogRules = {
     leader: ['ready to serve client requests', 'elected leader', 'changed leader from', 'became leader at term'],
     peer: ['peer…became active', 'removed remote peer', 'removed peer '],
     disarmed: ['alarm disarmed'],
+    installed: ['"msg":"applied snapshot"', 'finished applying incoming snapshot'],
     served: ['INFO: no action', 'etcd data store connection OK', 'ETCD server is now running', 'Serving securely on'],
   },
   messages: [

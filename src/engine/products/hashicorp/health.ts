@@ -30,6 +30,7 @@ export function healthRules(kind: HashicorpKind, title: string): HealthRules {
     privilegedUser: null,
     versionQuery: { argument: 'version', pattern: new RegExp(String.raw`(?:${names}) v(\d+\.\d+\.\d+[^\s,]*)`) },
     certificateNamesHost: true,
+    ...(kind === 'vault' && { issuesPeerCertificates: true }),
     addsMemberWhileOneIsDown: true,
     joinsNewerCluster: true,
     singleLearner: null,

@@ -415,7 +415,7 @@ describe('the words about the loss of described members', () => {
     assert.match(statementOf(member('A', LOG, { commit: 0 })), /^No entry is known to be committed; 1-20 /);
     assert.match(
       statementOf(member('A', LOG, { ...HASHICORP, commit: 0 })),
-      /^The whole log of A is kept, which is 1-20 /,
+      /^Every write that A has received is kept, up to entry 20; /,
     );
     assert.match(statementOf(member('A', LOG, { ...HASHICORP, commit: 18 })), /^1-18 is safe; 19-20 /);
     assert.match(statementOf(member('A', '2:1-21', { commit: 20 }), B), /21 .*may never have been acknowledged/);

@@ -219,6 +219,13 @@ export const PEER_READINGS: readonly Reading[] = [
       'only on an empty data directory or in snapshot restore',
   },
   {
+    of: [logged.SNAPSHOT_LOOP],
+    repair:
+      'Raise --snapshot-catchup-entries on all members, to several times the entries that are written during one ' +
+      'transfer. Some releases call it --experimental-snapshot-catchup-entries, and older ones have only ' +
+      '--snapshot-count. A pause of the writes also lets the follower catch up. Replacing the follower does not help',
+  },
+  {
     of: [logged.CANNOT_CATCH_UP],
     record: /Internal Server Error/,
     repair:

@@ -94,6 +94,11 @@ export function toDenial(what: string, said: string, product: HashicorpApi, call
   );
 }
 
+export function toUncheckedToken(what: string): NoLeaderError {
+  const problem = 'the cluster has no leader, without which the server cannot check the token';
+  return new NoLeaderError(`${what}: ${problem}`, SEE_WHO_IS_UP, { problem });
+}
+
 /** An answer with a good status that the product would not send, such as the sign-in page of a proxy. */
 export function toForeignAnswer(
   what: string,

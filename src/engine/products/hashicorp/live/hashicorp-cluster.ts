@@ -14,8 +14,9 @@ import type {
   SilentMember,
   SnapshotOffer,
   VoteMigration,
+  PromotionDelay,
 } from '../../../live/cluster.ts';
-import { askInTurn, type Turn } from '../../../live/ask-in-turn.ts';
+import { askInTurn } from '../../../live/ask-in-turn.ts';
 import type { Connection } from '../../../live/connection.ts';
 import {
   type LeaderView,
@@ -42,6 +43,7 @@ import {
   toForeignAnswer,
   toHttpFailure,
   toNoAnswerFailure,
+  toUncheckedToken,
   type Effect,
 } from './failures.ts';
 import { NomadLock } from './nomad-lock.ts';
@@ -73,6 +75,8 @@ import { sleep, waitUntil } from '../../../system/wait.ts';
 import { OPENBAO } from '../client.ts';
 import { membership } from '../membership.ts';
 import { hasLostMajority } from './lost-majority.ts';
+import { startTimeout, toSignal } from './call-limits.ts';
+import { STABILIZATION, toPromotionDelay } from './promotion.ts';
 
 /** The timeout for one endpoint, which leaves time for the next. */
 const ENDPOINT_MS = 2000;
@@ -301,6 +305,11 @@ export class HashicorpCluster implements LiveCluster {
     };
   }
 
+  async promotionDelay(options: CallOptions): Promise<PromotionDelay> {
+    const answer = await this.askAny('settings of autopilot', this.product.autopilot, options, 'none');
+    return toPromotionDelay(this.kind, this.fork.fork !== undefined, this.read(STABILIZATION, answer));
+  }
+
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client, anonymous } = this;
     const product = { ...this.product, snapshot: withScope(this.product.snapshot, this.named.scope ?? {}) };
@@ -379,6 +388,7 @@ export class HashicorpCluster implements LiveCluster {
     const readAt = async (endpoint: string): Promise<Configuration> => {
       const answer = await this.askConfiguration(endpoint, what, limit);
       if (answer.status === 404) throw toForeignAnswer(what, endpoint, this.product);
+      if (answer.status === 403) await this.refuseWithoutLeader(endpoint, what, limit);
       if (answer.status !== 200) throw toHttpFailure(answer, what, this.product);
       return this.withOnlyLeader(this.read(CONFIGURATION, { ...answer, endpoint }), endpoint, limit);
     };
@@ -410,6 +420,16 @@ export class HashicorpCluster implements LiveCluster {
     refuseMixed(views);
     if (first === undefined) throw failure;
     return { ...(seen.find(({ servers }) => servers?.some((server) => server.leader)) ?? first), unread };
+  }
+
+  /**
+   * Without a leader, an agent knows only the tokens that it has applied since its start, so its refusal proves nothing.
+   * @throws {NoLeaderError} If it says that it has none.
+   */
+  private async refuseWithoutLeader(endpoint: string, what: string, limit: CallOptions): Promise<void> {
+    if (this.kind === 'vault') return;
+    const answer = await unlessFailed(this.ask(endpoint, what, '/v1/status/leader?stale', limit, 'none'));
+    if (answer !== null && (isLeaderless(answer) || parseAnswer(answer.body) === '')) throw toUncheckedToken(what);
   }
 
   /** The servers mark their leader by its address, so the only voter is not marked once it has a new one. */
@@ -533,20 +553,6 @@ export class HashicorpCluster implements LiveCluster {
 }
 
 type GuardedRequest = HttpRequest & Pick<CallOptions, 'beforeSend'>;
-
-/** Returns a function that gives the rest of the timeout. */
-function startTimeout(timeoutMs: number): () => CallOptions {
-  const endsAt = performance.now() + timeoutMs;
-  return () => ({ timeoutMs: Math.max(1, endsAt - performance.now()) });
-}
-
-/** `AbortSignal.any` would not do: in Node 20, it lets the garbage collector take the timeout. */
-function toSignal({ timeoutMs, signal }: Turn): AbortSignal {
-  const either = new AbortController();
-  for (const one of [signal, AbortSignal.timeout(Math.ceil(timeoutMs))])
-    one.addEventListener('abort', () => either.abort(one.reason));
-  return either.signal;
-}
 
 function countLag(leader: ServerHealth | undefined, matchIndex: number | null): number | null {
   return leader?.lastIndex == null || matchIndex === null ? null : Math.max(0, leader.lastIndex - matchIndex);

@@ -267,6 +267,13 @@ export function raftReadings(program: keyof typeof TUNING, advertise: string): R
         `snapshot after another, raise ${trailingLogs} on the leader`,
     },
     {
+      of: [logged.SNAPSHOT_LOOP],
+      repair:
+        `Raise ${trailingLogs} on all servers, to several times the entries that are written during one transfer. ` +
+        'It counts on the leader, and takes a restart unless that release reloads it. A pause of the writes also ' +
+        'lets the follower catch up. Restarting or replacing the follower does not help',
+    },
+    {
       of: [causes.WRONG_VERSION],
       record: /failed to apply request|Unrecognized (?:snapshot|msg) type/,
       summary: 'The data has a kind of record that this program does not know',

@@ -1,5 +1,5 @@
 import { InspectorError } from '../../../errors.ts';
-import type { StateHash } from '../../../live/cluster.ts';
+import type { PromotionDelay, StateHash } from '../../../live/cluster.ts';
 import { clusterChecks, compareStates, oddMember } from '../../../live/cluster-checks.ts';
 import {
   type LiveMember,
@@ -23,6 +23,8 @@ import { commandText, helpText, unquoted } from '../../../model/command.ts';
 import { showDuration, showList } from '../../../model/measure-words.ts';
 import { compareVersions } from '../../../model/version.ts';
 import { isDenied } from '../../../live/failures.ts';
+import { describeDelay, isLongDelay } from '../../../live/promotion-delay.ts';
+import type { Obstacle } from '../../../live/upgrade-rules.ts';
 
 /** The observations from two samples of a running cluster. */
 export interface ClusterFacts {
@@ -42,6 +44,8 @@ export interface ClusterFacts {
   readonly roundTrips: readonly RoundTrip[] | null;
   /** What each endpoint says about itself; empty if nothing gave a reason to ask. */
   readonly rows: readonly EndpointRow[];
+  /** Read only if a server waits for its vote. */
+  readonly promotionDelay?: PromotionDelay | null;
   readonly nowMs: number;
 }
 
@@ -56,7 +60,7 @@ export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], 
     ...settingsCheck(last),
   ];
   const [version, conditions] = [
-    versionCheck(last),
+    versionCheck(last, facts.product),
     [...conditionChecks(facts), ...roundTripCheck(last, facts.vitals, facts.roundTrips)],
   ];
   // Without a leader, this is the order in which to fix them: each check matters only once those before it pass.
@@ -68,6 +72,7 @@ export function listChecks(facts: ClusterFacts, stored: readonly DoctorCheck[], 
           members,
           margin,
           learnerCheck(facts),
+          unpromotedCheck(facts),
           progressChecks(facts),
           alarms,
           version,
@@ -319,6 +324,25 @@ export function waitingLearners(list: MemberList, { membership }: Product): Live
   return list.members.filter(({ role, healthy, lag }) => role === 'learner' && healthy && (lag ?? 0) <= FAR_BEHIND);
 }
 
+/** The servers that are healthy and have no vote, where the cluster gives that by itself. */
+export function listUnpromoted(list: MemberList, { membership }: Product): LiveMember[] {
+  if (list.leader === null || !membership.joinsByItself) return [];
+  return list.members.filter(({ role, healthy }) => role === 'learner' && healthy);
+}
+
+function unpromotedCheck({ last, product, promotionDelay: delay }: ClusterFacts): DoctorCheck[] {
+  const names = listUnpromoted(last, product).map(({ id }) => nameOf(last, id));
+  if (names.length === 0) return [];
+  const detail = `${showList(names)} ${names.length === 1 ? 'has caught up, but does' : 'have caught up, but do'} not vote`;
+  if (isLongDelay(delay))
+    return [
+      warning('learners', `${detail}: ${describeDelay(delay)}`, `Wait for that, or shorten it: ${delay.shorten}`),
+    ];
+  const fix =
+    "A new server gets its vote within a minute. If this remains, and it is not meant as a non-voter, read the leader's log";
+  return [warning('learners', detail, fix)];
+}
+
 function learnerCheck({ last, product }: ClusterFacts): DoctorCheck[] {
   const names = waitingLearners(last, product).map(({ id }) => nameOf(last, id));
   if (names[0] === undefined) return [];
@@ -446,9 +470,23 @@ export function isAmong(urls: readonly string[], endpoint: string): boolean {
   return urls.some((url) => plain(url) === plain(endpoint));
 }
 
-function versionCheck({ members }: MemberList): DoctorCheck {
+/** The oldest comes first. */
+export function listVersions({ members }: MemberList): string[] {
+  return [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted(compareVersions);
+}
+
+/** Why `upgrade run` would refuse to bring the oldest member to the version of the newest. */
+export function findUpgradeObstacle(list: MemberList, { upgrade }: Product): Obstacle | undefined {
+  const [from, ...newer] = listVersions(list);
+  const to = newer.at(-1);
+  return from === undefined || to === undefined ? undefined : upgrade?.checkVersionChange({ from, to }, null)[0];
+}
+
+function versionCheck(list: MemberList, product: Product): DoctorCheck {
   const name = 'version';
-  const versions = [...new Set(members.flatMap(({ version }) => version ?? []))].toSorted(compareVersions);
+  const versions = listVersions(list);
+  const obstacle = findUpgradeObstacle(list, product);
+  if (obstacle !== undefined) return wrong(name, `mixed: ${versions.join(', ')}; ${obstacle.message}`, obstacle.hint);
   const rest = commandText('upgrade run', [], { to: versions.at(-1) });
   if (versions.length > 1)
     return wrong(name, `mixed: ${versions.join(', ')}`, `Finish the upgrade, with its plan or with ${rest}`);

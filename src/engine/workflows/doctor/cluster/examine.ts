@@ -10,7 +10,7 @@ import { productNamed } from '../../../products/index.ts';
 import { hasTimeLimit } from '../../../system/time-limit.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../../../model/doctor-check.ts';
-import { listChecks, stateCheck } from './checks.ts';
+import { listChecks, listUnpromoted, stateCheck } from './checks.ts';
 import {
   alarmAdvice,
   compactionCheck,
@@ -190,7 +190,8 @@ async function takeSecondSample(
   const cures = planCures(storage);
   const odd = storage.hashes === null || last.unequalStates !== undefined ? undefined : oddMember(last, storage.hashes);
   const seen = { replies, rows, majorityAnswers, vitals, certificates, peerCertificates, roundTrips };
-  const facts = { product, first, last, betweenMs, ...seen, nowMs: Date.now() };
+  const promotionDelay = known(await readPromotionDelay(cluster, last, probeMs));
+  const facts = { product, first, last, betweenMs, ...seen, promotionDelay, nowMs: Date.now() };
   const stored = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space, last, cures)];
   return {
     list: last,
@@ -211,6 +212,12 @@ function askEachAgain(endpoints: readonly string[], { only }: ClusterAccess, tim
     return isMissed && hasLeader && !hasTimeLimit() ? askEachEndpoint([endpoint], only, PATIENCE * timeoutMs) : replies;
   };
   return Promise.all(endpoints.map(ask)).then((replies) => replies.flat());
+}
+
+/** Returns null unless a server waits for its vote. */
+function readPromotionDelay(cluster: LiveCluster, list: MemberList, timeoutMs: number) {
+  if (listUnpromoted(list, productNamed(cluster.kind)).length === 0) return null;
+  return answerOrError(timeoutMs, (call) => cluster.promotionDelay?.(call));
 }
 
 /** Returns null without a leader, or if the product has no alarms. */

@@ -1,10 +1,9 @@
 // Examines the hosts of a cluster for a diagnosis. It writes nothing, and reads no data while all servers serve.
 import type { DiskOn } from '../../../cluster/disks/reader.ts';
-import { type Fact, unknown } from '../../../cluster/fact.ts';
+import { unknown } from '../../../cluster/fact.ts';
 import { findExpectedMember, provenMember } from '../../../cluster/identify.ts';
-import { judgeSituation } from '../../../cluster/judge-situation.ts';
+import { type JudgedSituation, judgeSituation } from '../../../cluster/judge-situation.ts';
 import { observeCluster } from '../../../cluster/observe.ts';
-import type { Decision } from '../../../cluster/situation/decision.ts';
 import type { ClusterView, HostFacts } from '../../../cluster/view.ts';
 import { awaitProbes, hasReadyPod } from '../../../cluster/workload.ts';
 import { InspectorError, UnreachableError, UnreadableError } from '../../../errors.ts';
@@ -68,7 +67,7 @@ export interface HostExamination extends Pick<Hosts, 'servers'> {
   ): Promise<{
     hostFindings: HostFindings[];
     reports: RemoteHostReport[];
-    situation: Fact<Decision>;
+    situation: JudgedSituation;
     workload: WorkloadState | undefined;
     oldVoters: OldVoterFacts | null;
   }>;

@@ -14,7 +14,8 @@ import {
   withFlags,
 } from '../../../model/command.ts';
 import type { DoctorCheck } from '../../../model/doctor-check.ts';
-import { compareVersions } from '../../../model/version.ts';
+import { productNamed } from '../../../products/index.ts';
+import { findUpgradeObstacle, listVersions } from '../cluster/checks.ts';
 import type { Records } from '../../../operations/change/records.ts';
 import type { Host } from '../../../sites/host.ts';
 import { parseHost } from '../../../system/route.ts';
@@ -38,6 +39,7 @@ import { allowForStarts } from './recent-starts.ts';
 import { reconcileClusterChecks, reconcileHostChecks } from './reconcile.ts';
 import { findFault } from './server-fault.ts';
 import { correctCertificates, withUnloaded } from './unloaded.ts';
+import { reviseRecovery } from './revise-recovery.ts';
 
 export interface Investigation extends Verdict {
   /** Empty unless the cluster is reached through hosts. */
@@ -84,11 +86,15 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
   const ofWorkload = workload === undefined ? [] : checkWorkload(workload, voters);
   const recover = recoverAll(list, hostFindings, subject);
   const cluster = judgeCluster(found, list, hostFindings, recover, { ...subject, execute, waysOn });
-  const decided = diagnose({ list, cluster, hostFindings, situation, recover, ofWorkload });
+  const facts = { list, hostFindings, situation, recover };
+  const decided = reviseRecovery(diagnose({ ...facts, cluster, ofWorkload }), { ...facts, ...describeNaming(subject) });
   const rescue = planRescue({ list, hostFindings, connection, recover });
   const chosen =
     rescue?.verdict ??
-    withUnloaded(withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover), hostFindings, voters.length);
+    withUnloaded(withOldVoters(allowForStarts(decided, hostFindings), oldVoters, recover), hostFindings, {
+      voters: voters.length,
+      product: productNamed(subject.kind),
+    });
   const { checks: ofDisks, ...verdict } = withFullDisks(chosen, hostFindings);
   const isDisputed = ({ host }: HostFindings): boolean =>
     verdict.diagnosis?.cause === OTHER_HISTORY.id && verdict.diagnosis.servers.includes(host);
@@ -127,6 +133,10 @@ export async function investigate(seen: Examination | NoListError, subject: Subj
             diagnosed,
           ),
   };
+}
+
+function describeNaming({ hosts, connection }: Subject) {
+  return { connection, named: hosts?.named ?? [], promotesByItself: findMembershipRules(hosts).joinsByItself };
 }
 
 /** On a member's own machine, no list of hosts was given. */
@@ -231,9 +241,11 @@ function nextInCluster(
     return [isBlocked ? command('member remove', [nameOf(list, odd)], connection) : withFlags(recover, { replace })];
   }
   const next = nextOnHosts(list, kind, naming);
-  const versions = [...new Set(list.members.flatMap(({ version }) => version ?? []))].sort(compareVersions);
+  const versions = listVersions(list);
   const isHalfUpgraded = next.length === 0 && list.leader !== null && versions.length > 1;
-  return isHalfUpgraded ? (waysOn ?? [command('upgrade run', [], { to: versions.at(-1), ...connection })]) : next;
+  if (!isHalfUpgraded) return next;
+  const isPossible = findUpgradeObstacle(list, productNamed(kind)) === undefined;
+  return waysOn ?? (isPossible ? [command('upgrade run', [], { to: versions.at(-1), ...connection })] : []);
 }
 
 /** The members whose hosts were not named are added by their addresses. */

@@ -7,6 +7,7 @@ import type { Diagnosis } from '../../../model/troubles.ts';
 import type { Verdict } from './diagnose.ts';
 import type { HostFindings } from './facts.ts';
 import { leftoversOf } from './server-fault.ts';
+import type { Product } from '../../../products/product.ts';
 
 const { CERTIFICATE_NOT_LOADED } = causes;
 /** What a certificate that is not accepted looks like from elsewhere. */
@@ -25,6 +26,11 @@ const RELOAD =
   'Reload it with SIGHUP, which neither stops nor seals it. If it still presents the old one, its settings have ' +
   'named another file since its start, and it needs a restart';
 
+const STRANDED =
+  'Only a restart loads an authority. If the members use it between them too, a restarted one is refused until a ' +
+  'majority has been restarted, and writes pause meanwhile. To avoid that, put the old certificates back, keep both ' +
+  'authorities in the file, restart the servers one at a time, and only then install the new certificates';
+
 interface Unloaded {
   readonly findings: HostFindings;
   readonly check: DoctorCheck;
@@ -41,14 +47,23 @@ function hostsOf(all: readonly Unloaded[]): string[] {
 }
 
 /** A reload does no harm, so it is printed beside any other repair. It is the diagnosis once the old one is refused. */
-export function withUnloaded(verdict: Verdict, hostFindings: readonly HostFindings[], voters: number): Verdict {
+export function withUnloaded(
+  verdict: Verdict,
+  hostFindings: readonly HostFindings[],
+  cluster: { readonly voters: number; readonly product: Product },
+): Verdict {
   const all = listUnloaded(hostFindings);
   const lines = new Set(all.flatMap(({ check }) => (check.fixCommand ? formatCommand(check.fixCommand) : [])));
   const reload: Command[] = lines.size === 0 ? [] : [{ line: [...lines].join(' && ') }];
   const failed = all.filter(({ check }) => check.ok === false);
   if (failed.length === 0 || !isExplained(verdict.diagnosis, hostFindings))
     return { ...verdict, next: [...verdict.next, ...reload] };
-  const repairs = new Set(failed.map(({ check }) => (check.fixCommand ? RELOAD : check.fix)));
+  const restarts = failed.filter(({ check }) => check.fixCommand === undefined);
+  const isStranded =
+    cluster.product.health.issuesPeerCertificates !== true &&
+    restarts.some(({ findings }) => findings.restart !== null) &&
+    hostsOf(restarts).length * 2 > hostFindings.length;
+  const repairs = new Set(failed.map(({ check }) => (check.fixCommand ? RELOAD : isStranded ? STRANDED : check.fix)));
   const diagnosis = {
     cause: CERTIFICATE_NOT_LOADED.id,
     summary: CERTIFICATE_NOT_LOADED.summary,
@@ -57,7 +72,7 @@ export function withUnloaded(verdict: Verdict, hostFindings: readonly HostFindin
     repair: `${[...repairs].join('. ')}. Then run doctor again`,
     unconfirmed: [],
   };
-  return { diagnosis, next: [...reload, ...restartOne(failed, hostFindings, voters)] };
+  return { diagnosis, next: [...reload, ...(isStranded ? [] : restartOne(restarts, hostFindings, cluster.voters))] };
 }
 
 /** A file that is itself at fault comes first, and so does a fault that was seen to have another reason. */
@@ -72,13 +87,10 @@ function isExplained(diagnosis: Diagnosis | null, hostFindings: readonly HostFin
 }
 
 /** The restart of one follower, and only while all other voters are seen to run. */
-function restartOne(failed: readonly Unloaded[], hostFindings: readonly HostFindings[], voters: number): Command[] {
+function restartOne(restarts: readonly Unloaded[], hostFindings: readonly HostFindings[], voters: number): Command[] {
   const leads = ({ member, server }: HostFindings): number =>
     Number(member?.isLeader ?? server?.state?.isLeader ?? false);
-  const [first] = failed
-    .filter(({ check }) => check.fixCommand === undefined)
-    .map(({ findings }) => findings)
-    .toSorted((a, b) => leads(a) - leads(b));
+  const [first] = restarts.map(({ findings }) => findings).toSorted((a, b) => leads(a) - leads(b));
   const isUp = ({ member, server }: HostFindings): boolean =>
     member?.healthy ?? ['serving', 'denied', 'untrusted'].includes(server?.state?.state ?? '');
   const isSpared =

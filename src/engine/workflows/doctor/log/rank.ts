@@ -13,6 +13,7 @@ import type { Cause, KnownMessage } from '../../../model/troubles.ts';
 import { compareMoments } from './records.ts';
 import { type Condition, hasSurvived, isAboutTls, isFailedCall, isLeaderless, type MemberState } from './timeline.ts';
 import { isFallback } from './vocabulary.ts';
+import { CANNOT_CATCH_UP } from '../../../model/log-causes.ts';
 
 /** The most telling comes first. */
 const RANKS = [
@@ -115,6 +116,13 @@ function rankSymptom({ message, member }: Condition, { failedCalls }: Context): 
   if (isLeaderless(message)) return 'no leader';
   // The others say why they refuse a server that finds no leader.
   if (topic === 'peer' && message.precedence === 'decisive') return 'not a member';
+  // Only a leader sends a snapshot, so a member that does not campaign waits for the transfer, and not for a majority.
+  if (
+    topic === 'peer' &&
+    causes[0] === CANNOT_CATCH_UP &&
+    !member.open.some((other) => other.message.topic === 'election')
+  )
+    return 'not a member';
   // Raft needs no common time, so a clock does not explain why a peer takes no connection.
   if (causes[0] === CLOCK_SKEW && failedCalls.length > 0) return 'slow';
   // A removal explains a missing leader, unless voters are down.

@@ -5,6 +5,7 @@ import type { Cause, KnownMessage, LogEvent, Topic } from '../../../model/troubl
 import type { MemberDigest, Series } from './digest.ts';
 import { compareMoments, type Moment } from './records.ts';
 import { isFallback } from './vocabulary.ts';
+import { REPEATED_INSTALLS } from '../../../model/system-messages.ts';
 
 /** A message that a fault causes comes at least this often. */
 export const REPEATS = 3;
@@ -20,6 +21,8 @@ const SHUTDOWN_MS = 60_000;
  */
 const FADES_AFTER_MS = 5 * 60_000;
 const FAULT_FADES_AFTER_MS = 60 * 60_000;
+/** Installs that lie further apart follow separate outages. */
+const INSTALLS_WITHIN_MS = 60 * 60_000;
 const FADES_AFTER = { lines: 200, ms: 60_000 };
 
 const NO_CONNECTION =
@@ -37,6 +40,7 @@ const CLOSES: Readonly<Record<LogEvent, readonly Topic[]>> = {
   disarmed: ['alarm'],
   peer: ['peer', 'link'],
   served: ['client', 'leader'],
+  installed: [],
 };
 /** After one of these, a server is at work, and whatever it has logged before its last start is over. */
 const AT_WORK: readonly LogEvent[] = ['leader', 'follower', 'unsealed'];
@@ -125,8 +129,26 @@ export function replay(digests: ReadonlyMap<string | null, readonly MemberDigest
   for (const member of members) {
     const over = member.open.filter((condition) => hasFaded(condition) || isIsolated(condition));
     for (const condition of over) condition.isOpen = false;
+    noteInstallLoop(member);
   }
   return members;
+}
+
+/** A fault can consist of successes. It lasts while the next install is not overdue. */
+function noteInstallLoop(member: MemberState): void {
+  const [series] = member.digests.flatMap((digest) => [...(digest.series.get('installed')?.values() ?? [])]);
+  const { startedAt, run, last } = member;
+  const recent = (series?.moments ?? [])
+    .filter((moment) => startedAt === null || compareMoments(moment, startedAt) > 0)
+    .toSorted(compareMoments)
+    .slice(-REPEATS);
+  const [since, latest] = [recent[0], recent.at(-1)];
+  if (series === undefined || since === undefined || latest === undefined || recent.length < REPEATS) return;
+  const spanMs = latest.ms - since.ms;
+  if (spanMs > INSTALLS_WITHIN_MS) return;
+  const isOpen = last.ms - latest.ms <= Math.max(spanMs, GRACE_MS);
+  const condition = { member, series, message: REPEATED_INSTALLS, since, latest, run, confirmations: recent };
+  member.conditions.set(series, { ...condition, isOpen, closedAt: null });
 }
 
 function note(member: MemberState, event: LogEvent, moment: Moment): void {

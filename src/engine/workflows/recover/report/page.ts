@@ -29,6 +29,7 @@ import { buildTimeline } from './timeline.ts';
 const ROLES: Readonly<Record<HostAction, string>> = {
   keep: 'left running',
   start: 'start on its own data',
+  wait: 'left running, and waited for',
   recover: 'source of the recovery',
   restore: 'restore the snapshot here',
   rejoin: 'set its data aside, then join',

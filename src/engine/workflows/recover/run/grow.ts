@@ -37,6 +37,7 @@ const HEAD_START_MS = 45_000;
 const SETTLE_MS = 60_000;
 /** A new leader has made its first reports after this time. */
 const STALE_MS = 15_000;
+const FALLS_BEHIND_MS = 30_000;
 
 /** Brings every host of the course into the cluster, one at a time, and judges the cluster afterwards. */
 export async function growCluster(steps: Steps, course: Course): Promise<Health> {
@@ -106,10 +107,10 @@ async function startMembers(steps: Steps, { hosts, health }: Course): Promise<vo
   // A server that already runs beside a serving cluster has nothing to load. It finds the leader soon, or never.
   const isAdrift = ({ isRunning, state }: SurveyedHost): boolean =>
     health !== null && isRunning && state?.state === 'no-leader';
-  const start = ({ host }: HostCourse): Promise<void> =>
+  const start = ({ host, isRunning }: HostCourse): Promise<void> =>
     steps.take('start', host, async () => {
       await startServers([host.server], { ...steps.startOptions, ...(isAdrift(host) && { timeoutMs: SETTLE_MS }) });
-      return withBootNote('on its own data', host.server);
+      return withBootNote(isRunning ? 'it was running already' : 'on its own data', host.server);
     });
   const starters = hosts.filter(({ action }) => action === 'start');
   const first = starters.filter(({ startsLast }) => startsLast !== true).map(start);
@@ -147,7 +148,13 @@ async function makeVoter(steps: Steps, host: SurveyedHost, members: readonly Sur
     if (member === undefined || (member.healthy && member.role === 'voter')) return;
     const joining = steps.take('join', host, async () => {
       const { timeoutMs, progress } = steps.joinOptions;
-      await waitForMember(cluster, member.id, { ...REAL_CLOCK, timeoutMs, ...(progress && { progress }) });
+      await waitForMember(cluster, member.id, {
+        ...REAL_CLOCK,
+        timeoutMs,
+        ...(progress && { progress }),
+        // A server that has just started may rightly fall behind for as long as its first snapshot takes.
+        ...(host.isRunning && { fallsBehindMs: FALLS_BEHIND_MS }),
+      });
       if (member.role === 'voter' || host.server.product.membership.joinsByItself) return 'it has caught up';
       await changeMembers(steps, cluster, { kind: 'promote', id: member.id });
       return 'it has caught up, and is a voter';

@@ -25,6 +25,7 @@ import { isRewind } from './target.ts';
 import { describeStoredValues } from './stored-values.ts';
 import type { Survey } from './survey.ts';
 import { describeSilence } from './unseen-hosts.ts';
+import { judgeTarget } from './target-members.ts';
 
 /** Describes a course for the operator who has to confirm it. */
 export function previewCourse(
@@ -40,6 +41,7 @@ export function previewCourse(
   const named = order.length - (order.length % 2 === 0 ? 1 : 0);
   const wanted =
     options.targetMembers ?? Math.max(earlier[0]?.voters.wanted ?? course.voters, survey.hosts.length, named);
+  const { extraMembers, notes } = judgeTarget(course, survey.missing.length, options.targetMembers);
   const givenUp = previewGivenUp(course);
   const { risks, oldVoters, missingPods } = describeAbsent(course, survey, journal);
   return {
@@ -56,9 +58,9 @@ export function previewCourse(
     givenUp,
     ...(course.salvage && { salvage: course.salvage }),
     ...(course.offersSalvage && { offersSalvage: true }),
-    risks: [...course.risks, ...risks],
+    risks: [...course.risks, ...risks, ...notes],
     ...(missingPods && { missingPods }),
-    extraMember: course.extraMember,
+    ...describeRemovals(extraMembers),
     oldVoters: course.oldVoters && {
       ...course.oldVoters,
       warning: oldVoters,
@@ -79,6 +81,10 @@ export function previewCourse(
     fullStrengthAt: null,
     voters: { healthy: course.health?.healthyVoters ?? 0, wanted },
   };
+}
+
+function describeRemovals(extraMembers: readonly string[]): Pick<RunReport, 'extraMembers' | 'extraMember'> {
+  return extraMembers.length === 0 ? {} : { extraMembers, extraMember: extraMembers[0] };
 }
 
 /** A rebuild changes the cluster id, and the same command must be able to continue afterwards. */
@@ -117,7 +123,7 @@ function describeBlocks({ blocks: { added, uneven } = NO_BLOCKS, oldVoters }: Co
 function listHosts(course: Course, { missing }: Survey, { access }: RunOptions): HostRow[] {
   const unknown = { member: null, endpoint: null, dataDir: null, version: null };
   return [
-    ...course.hosts.map(({ host, action, found, move }) => ({
+    ...course.hosts.map(({ host, action, found, move, isRunning }): HostRow => ({
       host: host.name,
       member: host.identity.name ?? host.state?.name ?? null,
       endpoint: access.endpoint(host.server),
@@ -125,7 +131,7 @@ function listHosts(course: Course, { missing }: Survey, { access }: RunOptions):
       dataDir: host.server.data.dataDir,
       version: host.state?.version ?? null,
       found,
-      action,
+      action: isRunning ? 'wait' : action,
     })),
     ...missing.map(({ host }): HostRow => ({ host, ...unknown, found: 'not reachable', action: 'missing' })),
   ];

@@ -321,7 +321,9 @@ class Run {
       ]);
     const isAgreed = now.preview.hosts.every(({ action }, at) => {
       const agreed = first.preview.hosts[at]?.action;
-      return action === agreed || (action === 'keep' && agreed === 'start');
+      return (
+        action === agreed || (['keep', 'start', 'wait'].includes(action) && (agreed === 'start' || agreed === 'wait'))
+      );
     });
     if (isAgreed && outline(now) === outline(first)) return now;
     throw hostsChanged(now.course);

@@ -1,0 +1,46 @@
+// Ends a wait for a member that cannot succeed in its time.
+import { UnreachableError } from '../../errors.ts';
+import type { LiveCluster, PromotionDelay } from '../../live/cluster.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import type { LiveMember } from '../../live/member-list.ts';
+import { describeDelay, isLongDelay } from '../../live/promotion-delay.ts';
+import { commandText } from '../../model/command.ts';
+
+const ASK_MS = 2000;
+/** A member that is healthy may be this many entries behind. */
+const USUAL_LAG = 250;
+
+/** Returns a check that throws once the lag has not been at a new low for `patienceMs`, and has grown since. */
+export function lagWatch(patienceMs: number): (name: string, member: LiveMember, nowMs: number) => void {
+  let lowest: { lag: number; atMs: number } | null = null;
+  return (name, { lag }, nowMs) => {
+    if (lag === null) return;
+    if (lowest === null || lag < lowest.lag || lag <= USUAL_LAG) lowest = { lag, atMs: nowMs };
+    if (nowMs - lowest.atMs < patienceMs || lag <= lowest.lag) return;
+    throw new UnreachableError(
+      `${name} is not catching up: its lag has grown from ${lowest.lag} to ${lag} entries in ${Math.round((nowMs - lowest.atMs) / 1000)} s`,
+      `${commandText('doctor')} with the same hosts shows whether it installs one snapshot after another. If it is receiving its first, let it finish`,
+    );
+  };
+}
+
+/**
+ * Returns a check that says why a healthy member has no vote, if a long delay of the cluster explains that. It throws
+ * if the delay is longer than the wait.
+ */
+export function voteWatch(
+  cluster: Pick<LiveCluster, 'promotionDelay'>,
+  timeoutMs: number,
+): (name: string, member: LiveMember) => Promise<string | null> {
+  let asked: Promise<PromotionDelay | null> | undefined;
+  return async (name, { healthy, role }) => {
+    if (!healthy || role === 'voter' || cluster.promotionDelay === undefined) return null;
+    const delay = await (asked ??= unlessFailed(cluster.promotionDelay({ timeoutMs: ASK_MS })));
+    if (!isLongDelay(delay)) return null;
+    if (delay.ms < timeoutMs) return describeDelay(delay);
+    throw new UnreachableError(
+      `${name} has caught up, and has no vote: ${describeDelay(delay)}`,
+      `Run this again after that time, or shorten it: ${delay.shorten}`,
+    );
+  };
+}
