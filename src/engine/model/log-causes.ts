@@ -36,16 +36,6 @@ export const CANNOT_CATCH_UP: Cause = {
   returns: 'itself',
 };
 
-export const SNAPSHOT_LOOP: Cause = {
-  id: 'snapshot-loop',
-  summary: 'A follower installs one snapshot after another, and never catches up',
-  check: 'Each transfer succeeds, but meanwhile the leader has discarded the entries that follow the snapshot',
-  repair:
-    'Let the leader keep more entries after a snapshot than are written during one transfer, or pause the writes. ' +
-    'A restart or new data does not help',
-  returns: 'itself',
-};
-
 export const OVERLOADED: Cause = {
   id: 'overloaded',
   summary: 'The server gets more requests or connections than it accepts',

@@ -215,7 +215,7 @@ export const FAILED_STARTS: readonly KnownMessage[] = [
 export const UNEXPLAINED_END: KnownMessage = fatal('any other fatal error', causes.UNKNOWN);
 
 /** Stands for the event `installed`, if that keeps being repeated. */
-export const REPEATED_INSTALLS: KnownMessage = fault('one installed snapshot after another', logged.SNAPSHOT_LOOP);
+export const REPEATED_INSTALLS: KnownMessage = fault('one installed snapshot after another', causes.SNAPSHOT_LOOP);
 
 export const SYSTEM_EVENTS: LogRules['events'] = {
   start: ['.service: Scheduled restart job'],

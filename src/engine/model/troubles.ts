@@ -109,7 +109,7 @@ export interface KnownMessage {
  * - `joined`, `unsealed`, `disarmed`: it has become a member, is unsealed, or an alarm has ended.
  * - `peer`: the peer that it names is back, or is no longer a member.
  * - `served`: a client has got an answer.
- * - `installed`: it has installed a snapshot from its leader.
+ * - `installed`: it has installed a snapshot from its leader, or as the leader has to send one.
  */
 export type LogEvent =
   | 'start'

@@ -1,7 +1,6 @@
 // Clusters that are sick and not dead. The operator types `doctor`, and then what it prints.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import fs from 'node:fs';
 import { type Bed, useBed, waitFor } from '../bed/bed.ts';
 import { callApi, keepFailedServers } from '../bed/products/hashicorp.ts';
 import { makeFollower, onHost } from '../troubles/breakages.ts';
@@ -50,13 +49,8 @@ describe('a follower of Consul on a slow link', function () {
     await bed().startService(3);
     const installs = async () => (await bed().log(3, 5000)).split('Installed remote snapshot').length - 1;
     await waitFor('three installs', async () => (await installs()) >= 3, 200_000, 2000);
-    fs.writeFileSync(
-      '/tmp/sick/loop.logs',
-      JSON.stringify(await Promise.all([1, 2, 3].map((n) => bed().log(n, 5000)))),
-    );
 
     const { data, next } = await untilDiagnosed(bed(), 'snapshot-loop');
-    console.log(data.diagnosis);
     assert.deepEqual([data.diagnosis.servers, next], [['consul-3'], []]);
     assert.match(data.diagnosis.repair, /raft_trailing_logs/);
     const preview = await recover(bed());
@@ -67,7 +61,6 @@ describe('a follower of Consul on a slow link', function () {
     );
     const run = await recover(bed(), '--execute');
     assert.match(run.error?.message, /consul-3 is not catching up: its lag has grown/, run.said);
-    console.log(run.error);
 
     // The leader is restarted last, so that the two others are a majority without the follower.
     for (const n of [1, 2]) {
@@ -95,7 +88,6 @@ describe('five voters of Nomad, of which two are gone for good', function () {
       },
       150_000,
     );
-    console.log(data.diagnosis, next);
     const removals = [4, 5].map((n) => `raft-inspector member remove nomad-${n}.global --host nomad-1,nomad-2,nomad-3`);
     assert.deepEqual(next, removals);
     assert.deepEqual((await doctor(bed(), bed().hostFlags([1, 2, 3]))).next.slice(1), removals);
@@ -121,7 +113,6 @@ for (const product of ['nomad', 'consul'] as const)
       await waitFor('its port', () => callApi(bed(), 3, 'status/peers?stale'));
       for (const cluster of [bed().hostFlags(), ['--endpoint', bed().endpoint(3)]]) {
         const { data, exit, said } = await doctor(bed(), cluster);
-        console.log(exit, data.diagnosis);
         assert.doesNotMatch(said, /not-authorized|credentials-refused/);
       }
       for (const line of (await doctor(bed())).next) await type(bed(), line);
@@ -137,7 +128,6 @@ for (const product of ['nomad', 'consul'] as const)
       assert.match(stderr + stdout, /ServerStabilizationTime/);
       const { data, next, said } = await doctor(bed());
       const { detail, fix } = data.checks.find(({ name }) => name === 'learners') ?? assert.fail(said);
-      console.log(stderr, detail, fix, data.diagnosis, next);
       assert.match(detail, /-3.* has caught up, but does not vote: .* 1 h 0 min .*ServerStabilizationTime/);
       await type(bed(), fix.replace(/^.*shorten it: /, ''));
       await bed().waitHealthy();

@@ -19,7 +19,7 @@ export function lagWatch(patienceMs: number): (name: string, member: LiveMember,
     if (nowMs - lowest.atMs < patienceMs || lag <= lowest.lag) return;
     throw new UnreachableError(
       `${name} is not catching up: its lag has grown from ${lowest.lag} to ${lag} entries in ${Math.round((nowMs - lowest.atMs) / 1000)} s`,
-      `${commandText('doctor')} with the same hosts shows whether it installs one snapshot after another. If it is receiving its first, let it finish`,
+      `If it is receiving its first snapshot, let it finish. This shows whether it installs one after another: ${commandText('doctor')}`,
     );
   };
 }

@@ -219,7 +219,7 @@ export const PEER_READINGS: readonly Reading[] = [
       'only on an empty data directory or in snapshot restore',
   },
   {
-    of: [logged.SNAPSHOT_LOOP],
+    of: [causes.SNAPSHOT_LOOP],
     repair:
       'Raise --snapshot-catchup-entries on all members, to several times the entries that are written during one ' +
       'transfer. Some releases call it --experimental-snapshot-catchup-entries, and older ones have only ' +

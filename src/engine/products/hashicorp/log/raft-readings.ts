@@ -267,7 +267,7 @@ export function raftReadings(program: keyof typeof TUNING, advertise: string): R
         `snapshot after another, raise ${trailingLogs} on the leader`,
     },
     {
-      of: [logged.SNAPSHOT_LOOP],
+      of: [causes.SNAPSHOT_LOOP],
       repair:
         `Raise ${trailingLogs} on all servers, to several times the entries that are written during one transfer. ` +
         'It counts on the leader, and takes a restart unless that release reloads it. A pause of the writes also ' +

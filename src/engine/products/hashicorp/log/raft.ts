@@ -140,7 +140,7 @@ export const RAFT_EVENTS = {
     'skipping application of old log',
     'Installed remote snapshot',
   ],
-  installed: ['Installed remote snapshot'],
+  installed: ['Installed remote snapshot', 'failed to get log: index=…log not found'],
   peer: ['pipelining replication', 'removed peer, stopping replication'],
 } as const satisfies LogRules['events'];
 

@@ -1,5 +1,5 @@
 // What the other servers, and above all the leader, have logged about one server.
-import { CUT_OFF } from '../../../model/causes.ts';
+import { CUT_OFF, SNAPSHOT_LOOP } from '../../../model/causes.ts';
 import { CANNOT_CATCH_UP, NAME_UNRESOLVED } from '../../../model/log-causes.ts';
 import type { Cause } from '../../../model/troubles.ts';
 import { addressOf } from '../../../system/route.ts';
@@ -40,6 +40,16 @@ export function findInPeerLogs(findings: HostFindings, all: readonly HostFinding
   const explains = (cause: Cause): boolean =>
     cause === CUT_OFF ? findings.linksTried !== 'all' : isAboutTls(cause) || REASONS.includes(cause);
   const seen = loggedAbout(findings, all).find(({ count, usualCause }) => count >= REPEATS && explains(usualCause));
-  if (seen === undefined || !hasAnswered || findings.server?.state?.isMute === true) return null;
+  if (!hasAnswered || findings.server?.state?.isMute === true) return null;
+  if (seen === undefined) return findLoopInLeaderLog(findings, all);
   return faultFromLog(seen, [`the log of ${seen.host} says about it: ${seen.line}`]);
+}
+
+/** The errors of a follower's clients may crowd its installs out of its log. The leader does not name the follower. */
+function findLoopInLeaderLog({ member }: HostFindings, all: readonly HostFindings[]): Fault | null {
+  const leader = all.find((each) => each.member?.isLeader === true);
+  const seen = leader?.server?.lastRun?.sightings.find(({ usualCause }) => usualCause === SNAPSHOT_LOOP);
+  if (seen === undefined || (member?.lag ?? 0) === 0) return null;
+  const said = `the log of ${leader?.host} says, ${seen.count} times: ${seen.line}`;
+  return faultFromLog(seen, [`it is ${member?.lag} entries behind`, said]);
 }

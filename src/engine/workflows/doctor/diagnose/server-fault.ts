@@ -190,8 +190,8 @@ function isConsequence(checked: Fault | null, suggested: Fault | null): boolean 
   return isUnlisted && suggested !== null && returnOf(suggested) === 'restart' && suggested.isUnexplained !== true;
 }
 
-function quote({ line }: Sighting): string {
-  return `its log says: ${line}`;
+function quote({ line, count, causes: [cause] }: Sighting): string {
+  return `its log says${cause === causes.SNAPSHOT_LOOP ? `, ${count} times` : ''}: ${line}`;
 }
 
 function fromChecks(checks: readonly DoctorCheck[], server: ServerFacts): Fault | null {

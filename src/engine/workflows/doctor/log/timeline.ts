@@ -6,6 +6,7 @@ import type { MemberDigest, Series } from './digest.ts';
 import { compareMoments, type Moment } from './records.ts';
 import { isFallback } from './vocabulary.ts';
 import { REPEATED_INSTALLS } from '../../../model/system-messages.ts';
+import { CANNOT_CATCH_UP } from '../../../model/log-causes.ts';
 
 /** A message that a fault causes comes at least this often. */
 export const REPEATS = 3;
@@ -137,15 +138,20 @@ export function replay(digests: ReadonlyMap<string | null, readonly MemberDigest
 /** A fault can consist of successes. It lasts while the next install is not overdue. */
 function noteInstallLoop(member: MemberState): void {
   const [series] = member.digests.flatMap((digest) => [...(digest.series.get('installed')?.values() ?? [])]);
-  const { startedAt, run, last } = member;
+  const { startedAt, peersBackAt, run, last } = member;
+  // A leader says so when a follower has caught up.
+  const from = latestOf([startedAt ?? [], ...peersBackAt.values()].flat());
   const recent = (series?.moments ?? [])
-    .filter((moment) => startedAt === null || compareMoments(moment, startedAt) > 0)
+    .filter((moment) => from === null || compareMoments(moment, from) > 0)
     .toSorted(compareMoments)
     .slice(-REPEATS);
   const [since, latest] = [recent[0], recent.at(-1)];
   if (series === undefined || since === undefined || latest === undefined || recent.length < REPEATS) return;
   const spanMs = latest.ms - since.ms;
-  if (spanMs > INSTALLS_WITHIN_MS) return;
+  // A leader also tries again and again if the transfer fails, or the follower is down.
+  const hasFailed = (each: Condition): boolean =>
+    (each.message.causes[0] === CANNOT_CATCH_UP || isFailedCall(each)) && compareMoments(each.latest, since) > 0;
+  if (spanMs > INSTALLS_WITHIN_MS || [...member.conditions.values()].some(hasFailed)) return;
   const isOpen = last.ms - latest.ms <= Math.max(spanMs, GRACE_MS);
   const condition = { member, series, message: REPEATED_INSTALLS, since, latest, run, confirmations: recent };
   member.conditions.set(series, { ...condition, isOpen, closedAt: null });

@@ -25,6 +25,16 @@ describe('snapshots that a follower installs', () => {
       assert.equal(await diagnose(kind, [...[0, 19, 38].map(install), `${time(300)} [INFO]  all is calm`]), null);
     });
 
+  it("are a loop in the leader's log too, unless a follower has caught up or is down", async () => {
+    const raft = (at: number, text: string): string => `${time(at)} [ERROR] agent.server.raft: ${text}`;
+    const tries = [0, 19, 38].map((at) => raft(at, `failed to get log: index=${at + 1} error="log not found"`));
+    assert.equal((await diagnose('consul', tries)).cause, 'snapshot-loop');
+    const peer = 'peer="{Voter 1f0c 10.0.0.3:8300}"';
+    assert.equal(await diagnose('consul', [...tries, raft(39, `pipelining replication: ${peer}`)]), null);
+    const refused = raft(39, `failed to send snapshot to: ${peer} error="dial tcp 10.0.0.3:8300: connection refused"`);
+    assert.equal((await diagnose('consul', [...tries, refused])).cause, 'member-down');
+  });
+
   it('are no sign of a lost majority if their transfer times out', async () => {
     const error = 'read tcp 10.0.0.3:2380->10.0.0.1:4711: i/o timeout';
     const lines = [0, 7, 14, 21].flatMap((at) => [
