@@ -129,7 +129,8 @@ for (const product of ['nomad', 'consul'] as const)
       const { data, next, said } = await doctor(bed());
       const { detail, fix } = data.checks.find(({ name }) => name === 'learners') ?? assert.fail(said);
       assert.match(detail, /-3.* has caught up, but does not vote: .* 1 h 0 min .*ServerStabilizationTime/);
-      await type(bed(), fix.replace(/^.*shorten it: /, ''));
+      const address = `${product === 'nomad' ? 'NOMAD_ADDR' : 'CONSUL_HTTP_ADDR'}=${bed().endpoint(1)}`;
+      await type(bed(), `${address} ${fix.replace(/^.*shorten it: /, '')}`);
       await bed().waitHealthy();
     });
   });
