@@ -137,7 +137,10 @@ export function replayOptions(flags: Values<typeof targetFlags & typeof serverFl
 
 export function requireRepo({ repo }: { repo?: string | undefined }): string {
   if (repo === undefined)
-    throw new UsageError('no repository given', 'Add --repo <directory>, or --repo s3://bucket/prefix');
+    throw new UsageError(
+      'no repository given',
+      'Add --repo <directory> or --repo s3://bucket/prefix, or a profile with the key repo',
+    );
   return repo;
 }
 
@@ -146,5 +149,5 @@ export function requireFileOrRepo(hasFile: boolean, { repo }: { repo?: string | 
   if (hasFile === (repo === undefined)) return;
   throw hasFile
     ? new UsageError('a path and --repo cannot be combined', 'Give one of them')
-    : new UsageError('no snapshot given', 'Name a path, or a repository with --repo');
+    : new UsageError('no snapshot given', 'Name a path, or a repository with --repo or with the key repo of a profile');
 }

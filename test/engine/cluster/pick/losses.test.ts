@@ -417,7 +417,10 @@ describe('the words about the loss of described members', () => {
       statementOf(member('A', LOG, { ...HASHICORP, commit: 0 })),
       /^Every write that A has received is kept, up to entry 20; /,
     );
-    assert.match(statementOf(member('A', LOG, { ...HASHICORP, commit: 18 })), /^1-18 is safe; 19-20 /);
+    assert.match(
+      statementOf(member('A', LOG, { ...HASHICORP, commit: 18 })),
+      /^Every write that A has received is kept/,
+    );
     assert.match(statementOf(member('A', '2:1-21', { commit: 20 }), B), /21 .*may never have been acknowledged/);
   });
 

@@ -14,6 +14,7 @@ import {
   placeholder,
   type ToolCommand,
   withFlags,
+  withGivenFlags,
 } from '../../../model/command.ts';
 import type { Host } from '../../../sites/host.ts';
 import type { Verdict } from './diagnose.ts';
@@ -40,8 +41,9 @@ export function reviseRecovery(verdict: Verdict, facts: RecoveryFacts): Verdict 
   if (formatCommand(first) !== formatCommand(recover)) return verdict;
   if (!situation.isKnown) return situation.refusal ? withRefusal(verdict, situation.refusal) : verdict;
   const { conflict, offersSalvage, dispute, extraMembers = [] } = situation.value;
-  // A profile may name a repository, from which the run restores.
-  if (conflict instanceof NoSourceError && !offersSalvage && dispute === null && connection.profile === undefined)
+  // A profile may name a repository too.
+  const mayHaveBackup = (connection.profile ?? withGivenFlags(recover, 'next').flags['repo']) !== undefined;
+  if (conflict instanceof NoSourceError && !offersSalvage && dispute === null && !mayHaveBackup)
     return amend(verdict, conflict.hint, [withFlags(recover, { snapshot: placeholder('file') })]);
   // Any other conflict is a preview of the choices, which only the run can show.
   if (conflict !== null || hasWork(situation.value, facts)) return verdict;
