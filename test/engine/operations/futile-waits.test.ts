@@ -24,11 +24,12 @@ describe('the wait for a member', () => {
   });
 
   it('ends if the vote comes later than the time limit, and otherwise names a long delay', async () => {
-    const explain = (ms: number) =>
-      voteWatch({ promotionDelay: async () => ({ ms, setting: 'Delay', shorten: 'set' }) }, 600_000)(
-        'c',
-        member('c', { role: 'learner' }),
-      );
+    const explain = async (ms: number) => {
+      const check = voteWatch({ promotionDelay: async () => ({ ms, setting: 'Delay', shorten: 'set' }) }, 600_000);
+      const learner = member('c', { role: 'learner' });
+      assert.equal(await check('c', learner, 0), null);
+      return check('c', learner, 30_000);
+    };
     await assert.rejects(explain(3_600_000), /only after 1 h 0 min of good health \(Delay\)/);
     assert.match(await explain(300_000), /after 5 min/);
     assert.equal(await explain(10_000), null);

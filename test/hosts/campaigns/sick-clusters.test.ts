@@ -119,18 +119,23 @@ for (const product of ['nomad', 'consul'] as const)
       await bed().waitHealthy();
     });
 
-    it('says why a new server has no vote', async () => {
-      const route = 'operator/autopilot/configuration';
-      await callApi(bed(), 1, route, { ...(await callApi<object>(bed(), 1, route)), ServerStabilizationTime: '1h' });
-      await makeFollower(bed());
-      const run = await recover(bed(), '--replace', bed().name(3));
-      const { stderr, stdout } = await bed().laptop(run.next[0]);
-      assert.match(stderr + stdout, /ServerStabilizationTime/);
-      const { data, next, said } = await doctor(bed());
-      const { detail, fix } = data.checks.find(({ name }) => name === 'learners') ?? assert.fail(said);
-      assert.match(detail, /-3.* has caught up, but does not vote: .* 1 h 0 min .*ServerStabilizationTime/);
-      const address = `${product === 'nomad' ? 'NOMAD_ADDR' : 'CONSUL_HTTP_ADDR'}=${bed().endpoint(1)}`;
-      await type(bed(), `${address} ${fix.replace(/^.*shorten it: /, '')}`);
-      await bed().waitHealthy();
-    });
+    it(
+      product === 'nomad' ? 'waits for a vote that a new leader gives early' : 'says why a new server has no vote',
+      async () => {
+        const route = 'operator/autopilot/configuration';
+        await callApi(bed(), 1, route, { ...(await callApi<object>(bed(), 1, route)), ServerStabilizationTime: '1h' });
+        await makeFollower(bed());
+        const run = await recover(bed(), '--replace', bed().name(3));
+        const { code, stderr, stdout } = await bed().laptop(run.next[0]);
+        // Newer releases of autopilot ignore the delay until they have run for as long.
+        if (product === 'nomad') return assert.equal(code, 0, stdout + stderr);
+        assert.match(stderr + stdout, /ServerStabilizationTime/);
+        const { data, next, said } = await doctor(bed());
+        const { detail, fix } = data.checks.find(({ name }) => name === 'learners') ?? assert.fail(said);
+        assert.match(detail, /-3.* has caught up, but does not vote: .* 1 h 0 min .*ServerStabilizationTime/);
+        const address = `CONSUL_HTTP_ADDR=${bed().endpoint(1)}`;
+        await type(bed(), `${address} ${fix.replace(/^.*shorten it: /, '')}`);
+        await bed().waitHealthy();
+      },
+    );
   });

@@ -9,6 +9,8 @@ import { commandText } from '../../model/command.ts';
 const ASK_MS = 2000;
 /** A member that is healthy may be this many entries behind. */
 const USUAL_LAG = 250;
+/** A leader that is younger than the delay may not apply it, and then promotes within this time. */
+const PROMOTION_MS = 30_000;
 
 /** Returns a check that throws once the lag has not been at a new low for `patienceMs`, and has grown since. */
 export function lagWatch(patienceMs: number): (name: string, member: LiveMember, nowMs: number) => void {
@@ -26,15 +28,17 @@ export function lagWatch(patienceMs: number): (name: string, member: LiveMember,
 
 /**
  * Returns a check that says why a healthy member has no vote, if a long delay of the cluster explains that. It throws
- * if the delay is longer than the wait.
+ * if the delay is longer than the wait, and is seen to apply.
  */
 export function voteWatch(
   cluster: Pick<LiveCluster, 'promotionDelay'>,
   timeoutMs: number,
-): (name: string, member: LiveMember) => Promise<string | null> {
+): (name: string, member: LiveMember, nowMs: number) => Promise<string | null> {
   let asked: Promise<PromotionDelay | null> | undefined;
-  return async (name, { healthy, role }) => {
+  let sinceMs: number | undefined;
+  return async (name, { healthy, role }, nowMs) => {
     if (!healthy || role === 'voter' || cluster.promotionDelay === undefined) return null;
+    if (nowMs - (sinceMs ??= nowMs) < PROMOTION_MS) return null;
     const delay = await (asked ??= unlessFailed(cluster.promotionDelay({ timeoutMs: ASK_MS })));
     if (!isLongDelay(delay)) return null;
     if (delay.ms < timeoutMs) return describeDelay(delay);

@@ -243,7 +243,7 @@ export async function waitForMember(
     seen = describeProgress(list, member, mark);
     name = nameOf(list, member.id);
     watchLag(name, member, options.nowMs());
-    seen = (await explainVote(name, member)) ?? seen;
+    seen = (await explainVote(name, member, options.nowMs())) ?? seen;
     options.progress?.(seen);
     return null;
   };

@@ -334,7 +334,8 @@ class Join {
           : list.members.find(({ id }) => id === memberId);
       if (member?.healthy === true && member.role === 'voter') return member.id;
       if (member !== undefined)
-        seen = member.problem ?? (await explainVote(server.host.name, member)) ?? 'it has no vote yet';
+        seen =
+          member.problem ?? (await explainVote(server.host.name, member, performance.now())) ?? 'it has no vote yet';
       options.progress?.(`waiting for ${server.host.name} to become a voter: ${(await this.watch()) ?? seen}`);
       if (member?.healthy === true && !server.product.membership.joinsByItself)
         await this.change({ kind: 'promote', id: member.id }, list.clusterId, () =>
