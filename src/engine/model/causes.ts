@@ -150,6 +150,16 @@ export const CUT_OFF: Cause = {
   returns: 'itself',
 };
 
+export const SNAPSHOT_LOOP: Cause = {
+  id: 'snapshot-loop',
+  summary: 'A follower installs one snapshot after another, and never catches up',
+  check: 'Each transfer succeeds, but meanwhile the leader has discarded the entries that follow the snapshot',
+  repair:
+    'Let the leader keep more entries after a snapshot than are written during one transfer, or pause the writes. ' +
+    'A restart or new data does not help',
+  returns: 'itself',
+};
+
 export const ADDRESS_CHANGED: Cause = {
   id: 'address-changed',
   summary: 'The server has another address than the cluster has recorded',
@@ -352,6 +362,14 @@ export const CERTIFICATE_EXPIRED: Cause = {
   check: 'The end date of the certificate or of its authority has passed',
   repair: 'Renew it, and restart the server',
   returns: 'restart',
+};
+
+export const CERTIFICATE_NOT_LOADED: Cause = {
+  id: 'certificate-not-loaded',
+  summary: 'A certificate was renewed on disk, and the server still uses the old one',
+  check: 'It presents another certificate than its file holds, or refuses one that an authority in its file has issued',
+  repair: 'Let the server load the file. Restart it only if it cannot reload that, and then one server at a time',
+  returns: 'itself',
 };
 
 export const CERTIFICATE_WRONG: Cause = {

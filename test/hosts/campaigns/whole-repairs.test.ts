@@ -23,8 +23,8 @@ describe('an etcd cluster with a fourth member', function () {
       const preview = await recoverRun(bed(), [], hosts);
       assert.deepEqual(preview.next, ['raft-inspector member remove etcd-4 --host etcd-1,etcd-2,etcd-3'], preview.said);
     }
-    assert.deepEqual(next, [`raft-inspector recover run ${bed().hostFlags().join(' ')}`]);
-    await type(bed(), (await recoverRun(bed())).next[0]!);
+    assert.deepEqual(next, ['raft-inspector member remove etcd-4 --host etcd-1,etcd-2,etcd-3']);
+    await type(bed(), next[0]!);
     await bed().waitHealthy([1, 2, 3]);
   });
 });

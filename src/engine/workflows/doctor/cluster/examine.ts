@@ -10,7 +10,7 @@ import { productNamed } from '../../../products/index.ts';
 import { hasTimeLimit } from '../../../system/time-limit.ts';
 import { type Clock, REAL_CLOCK, waitUntil } from '../../../system/wait.ts';
 import { type DoctorCheck, overallState } from '../../../model/doctor-check.ts';
-import { listChecks, stateCheck } from './checks.ts';
+import { listChecks, listUnpromoted, stateCheck } from './checks.ts';
 import {
   alarmAdvice,
   compactionCheck,
@@ -49,6 +49,7 @@ import type { Diagnosis } from '../../../model/troubles.ts';
 import { isTransient, resultOrError } from '../../../live/failures.ts';
 import type { RemoteHostReport } from '../host/examine-host.ts';
 import { listDespiteStalls, repeatAfterStall } from '../../../live/stalls.ts';
+import { isRefused } from '../../../live/endpoint-state.ts';
 
 export interface Examination {
   readonly list: MemberList;
@@ -153,7 +154,7 @@ async function takeSecondSample(
   const others = access.endpoints.filter((endpoint) => !silent.some((reply) => reply.endpoint === endpoint));
   const askOthers = (): EndpointReply[] | Promise<EndpointReply[]> => {
     const hasAnswered = (endpoint: string): boolean =>
-      rows.some((row) => row.endpoint === endpoint && row.state !== 'denied');
+      rows.some((row) => row.endpoint === endpoint && !isRefused(row.state));
     return isStuck && others.every(hasAnswered)
       ? others.map((endpoint) => ({ endpoint, list: first }))
       : askEachAgain(others, access, probeMs, first.leader !== null);
@@ -191,7 +192,8 @@ async function takeSecondSample(
   const cures = planCures(storage);
   const odd = storage.hashes === null || last.unequalStates !== undefined ? undefined : oddMember(last, storage.hashes);
   const seen = { replies, rows, majorityAnswers, vitals, certificates, peerCertificates, roundTrips };
-  const facts = { product, first, last, betweenMs, ...seen, nowMs: Date.now() };
+  const promotionDelay = known(await readPromotionDelay(cluster, last, probeMs));
+  const facts = { product, first, last, betweenMs, ...seen, promotionDelay, nowMs: Date.now() };
   const stored = [...stateCheck(last, hashes, health.privilegedUser), ...spaceCheck(space, last, cures)];
   return {
     list: last,
@@ -218,6 +220,12 @@ function askEachAgain(endpoints: readonly string[], { only }: ClusterAccess, tim
     return isMissed && hasLeader && !hasTimeLimit() ? askEachEndpoint([endpoint], only, PATIENCE * timeoutMs) : replies;
   };
   return Promise.all(endpoints.map(ask)).then((replies) => replies.flat());
+}
+
+/** Returns null unless a server waits for its vote. */
+function readPromotionDelay(cluster: LiveCluster, list: MemberList, timeoutMs: number) {
+  if (listUnpromoted(list, productNamed(cluster.kind)).length === 0) return null;
+  return answerOrError(timeoutMs, (call) => cluster.promotionDelay?.(call));
 }
 
 /** Returns null without a leader, or if the product has no alarms. */
