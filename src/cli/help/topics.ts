@@ -41,9 +41,9 @@ export const TOPICS: Readonly<Record<string, Topic>> = {
     summary: 'Start with recover run, which repairs a cluster over ssh or kubectl',
     description: `If you cannot use recover run, stop the surviving members and take the numbered steps yourself. Only
 run, apply, undo, fence and bootstrap change a member's files, and only with --execute or after asking. They keep the
-old data.`,
+old data until you remove it with clean.`,
     groups: {
-      COMMANDS: 'run status undo report',
+      COMMANDS: 'run status undo report clean',
       [STEPS]: 'pick plan rehearse apply verify member:add',
       ADVANCED: 'fence compare bootstrap collect show lint diff runbook:render',
     },

@@ -3,6 +3,7 @@ import { InspectorError, UsageError } from '../../engine/errors.ts';
 import { resultOrError } from '../../engine/live/failures.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { readRecords } from '../../engine/operations/change/records.ts';
+import { findRemoval, type Removal, RemovedError } from '../../engine/operations/change/removals.ts';
 import { placesBeside, sharedPlaceOf } from '../../engine/sites/record-places.ts';
 import { type FoundServers, findServers } from '../../engine/sites/servers/usable-servers.ts';
 import { examineUndo } from '../../engine/workflows/recover/run/examine-undo.ts';
@@ -13,7 +14,12 @@ import { type Command, command, placeholder, withFlags } from '../../engine/mode
 import { caseDirectories, planFiles } from '../../engine/operations/install/case/case-files.ts';
 import { RUN_JOURNAL, RunJournal } from '../../engine/workflows/recover/run/journal.ts';
 import { findRunCases, hostFlagsOfRun } from '../../engine/workflows/recover/run/run-case.ts';
-import { adoptRecordedRun, findOwnCase, readRecordedRun } from '../../engine/workflows/recover/run/shared-case.ts';
+import {
+  adoptRecordedRun,
+  findOwnCase,
+  readRecordedRun,
+  runIdOf,
+} from '../../engine/workflows/recover/run/shared-case.ts';
 import { movedOnError, previewRunUndo, type RunUndoReport, undoRun } from '../../engine/workflows/recover/run/undo.ts';
 import type { Answer } from '../frame/base-command.ts';
 import { consentTo, executeFlags } from '../frame/change-command.ts';
@@ -52,6 +58,8 @@ export interface OpenedRun {
   /** Null if the journal alone gives the answer. */
   readonly opened: OpenedHosts | null;
   readonly findServers: () => Promise<FoundServers | InspectorError>;
+  /** Set if `recover clean` has removed data that it had set aside. */
+  readonly removal?: Removal | null;
 }
 
 type RunFlags = Partial<LiveFlagValues> & { readonly case?: string | undefined };
@@ -60,6 +68,7 @@ type RunFlags = Partial<LiveFlagValues> & { readonly case?: string | undefined }
  * Opens the run that the flags mean. The record beside the servers may know more of it than the case on this machine,
  * which is then brought up to date. The caller closes the hosts.
  * @throws {UsageError} If hosts are named, and no run is recorded there.
+ * @throws {RemovedError} If this machine has no case of the run, and its data was removed.
  */
 export async function openRun(flags: RunFlags): Promise<OpenedRun | null> {
   const local = namesHosts(flags) ? null : findRunToUndo(flags.case);
@@ -75,7 +84,7 @@ export async function openRun(flags: RunFlags): Promise<OpenedRun | null> {
   let found: ReturnType<OpenedRun['findServers']> | undefined;
   const find = () => (found ??= resultOrError(findServers(opened.hosts, opened.hints)));
   try {
-    return { journal: await followRun(opened, find, local, flags.case), opened, findServers: find };
+    return { ...(await followRun(opened, find, local, flags.case)), opened, findServers: find };
   } catch (error) {
     await opened.close();
     throw error;
@@ -91,22 +100,29 @@ async function followRun(
   find: OpenedRun['findServers'],
   local: RunJournal | null,
   caseDir: string | undefined,
-): Promise<RunJournal> {
+): Promise<Pick<OpenedRun, 'journal' | 'removal'>> {
   const shared = await sharedPlaceOf(opened.hosts);
   const found = shared === undefined ? await find() : { servers: [] };
   if (found instanceof InspectorError) {
     if (local === null) throw found;
-    return local;
+    return { journal: local, removal: findRemoval(runIdOf(local.recorded)) };
   }
-  const { run, doubt } = readRecordedRun(
-    await readRecords(shared === undefined ? await placesBeside(found.servers) : [shared]),
-  );
+  const places = shared === undefined ? await placesBeside(found.servers) : [shared];
+  const records = await readRecords(places);
+  const { removals } = records;
+  const { run, doubt } = readRecordedRun(records);
   const directory = local?.caseDir ?? caseDir;
   const hasJournal = directory !== undefined && pathExists(path.join(directory, RUN_JOURNAL));
   // The hosts themselves show what a later run has changed, but the volumes of running pods do not.
-  if (run !== undefined && (!hasJournal || shared !== undefined || findOwnCase(run, directory) !== undefined))
-    return new RunJournal(adoptRecordedRun(run, opened, directory));
-  if (hasJournal) return new RunJournal(directory);
+  if (run !== undefined && (!hasJournal || shared !== undefined || findOwnCase(run, directory) !== undefined)) {
+    const removal = findRemoval(run.id, removals);
+    if (removal !== null && findOwnCase(run, directory) === undefined) throw new RemovedError(removal);
+    return { journal: new RunJournal(adoptRecordedRun(run, opened, directory)), removal };
+  }
+  if (hasJournal) {
+    const journal = new RunJournal(directory);
+    return { journal, removal: findRemoval(runIdOf(journal.recorded), removals) };
+  }
   const reason = doubt === undefined ? '' : `, because ${doubt}`;
   throw new UsageError(
     `no run is recorded for ${opened.names.statefulset ?? 'these hosts'}${reason}`,
@@ -118,7 +134,13 @@ async function followRun(
  * Adds what the hosts show to what the journal says. The undo itself looks again, and fails if it cannot.
  * @throws {RefusedError} `other-plan`, `no-way-back`.
  */
-async function previewOnHosts({ journal, opened, findServers }: OpenedRun): Promise<[RunUndoReport, Finding[]]> {
+async function previewOnHosts({
+  journal,
+  opened,
+  findServers,
+  removal,
+}: OpenedRun): Promise<[RunUndoReport, Finding[]]> {
+  if (removal != null && journal.all('undone').length === 0) throw new RemovedError(removal);
   const preview = previewRunUndo(journal);
   if (opened === null || preview.state === 'already-undone') return [preview, []];
   const isTouched = (name: string): boolean => preview.hosts.some(({ host }) => host === name);

@@ -30,6 +30,9 @@ import { outputFlag, choiceFlag } from '../../cli/flags/common.ts';
 import { writeOutput } from '../../cli/flags/output-file.ts';
 import { showSize } from '../../engine/model/measure-words.ts';
 import { checkRunJournal } from '../../engine/workflows/recover/run/run-case.ts';
+import { findRemovedCase, findRemovedData } from '../../cli/recover/removed.ts';
+import { finding } from '../../engine/model/finding.ts';
+import { describeRemoval, RemovedError } from '../../engine/operations/change/removals.ts';
 import { showWarning } from '../../cli/frame/output-options.ts';
 
 export interface RecoverReport {
@@ -61,9 +64,14 @@ The HTML report is a single printable file without scripts.`;
     const format =
       this.globals.json && flags.output === undefined ? 'json' : reportFormat(flags.format, flags.output, FORMATS);
     const findings = (flags.case === undefined ? caseDirectories() : [flags.case]).flatMap(checkRunJournal);
+    const [removedCase, removedData] = [findRemovedCase(flags.case, args.plan), findRemovedData(flags.case)];
+    if (removedCase !== null) throw new RemovedError(removedCase);
+    const removed = removedData === null ? [] : [describeRemoval(removedData)];
+    findings.push(...removed.map((message) => finding('data-removed', 'warn', message)));
     // Stdout may hold the report itself.
     for (const { message } of findings) showWarning(message);
-    const { page, next } = await this.readPage(args.plan, flags.case);
+    const { page: read, next } = await this.readPage(args.plan, flags.case);
+    const page = { ...read, provenance: [...read.provenance, ...removed.map((value) => ({ name: 'removed', value }))] };
     const text = renderPage(page, format);
     const lines = (): string[] => text.trimEnd().split('\n');
     if (flags.output === undefined || flags.output === '-') {

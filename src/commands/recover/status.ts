@@ -8,6 +8,8 @@ import { statusLines } from '../../cli/render/apply.ts';
 import { executeFlags } from '../../cli/frame/change-command.ts';
 import { withChanges } from '../../cli/cluster/changes.ts';
 import { hostFlags, namesHosts } from '../../cli/cluster/live-flags.ts';
+import { findRemovedCase, findRemovedData } from '../../cli/recover/removed.ts';
+import { describeRemoval, type Removal, RemovedError } from '../../engine/operations/change/removals.ts';
 import { openRun } from '../../cli/recover/undo-run.ts';
 import { findOtherChanges, type OtherChanges } from '../../engine/operations/change/notices.ts';
 import { readRecords } from '../../engine/operations/change/records.ts';
@@ -21,7 +23,7 @@ import {
   recoveryStatus,
   statusReport,
 } from '../../engine/operations/install/status.ts';
-import { warningLines } from '../../cli/render/screen.ts';
+import { hang, head, warningLines } from '../../cli/render/screen.ts';
 import { HostError } from '../../engine/sites/host.ts';
 import { finding } from '../../engine/model/finding.ts';
 import { orElse } from '../../engine/system/or-else.ts';
@@ -45,7 +47,14 @@ const ORDER: readonly RecoveryStatus['state'][] = ['undoing', 'applying', 'plann
 
 const SEE_PREVIEW = 'Its preview shows what is left to do';
 
-export default class RecoverStatus extends PlanCommand<RecoveryStatus> {
+/** The answer once `recover clean` has removed the data of the recovery. */
+interface RemovedStatus {
+  readonly state: 'removed';
+  readonly removedAt: string;
+  readonly removedBy: string;
+}
+
+export default class RecoverStatus extends PlanCommand<RecoveryStatus | RemovedStatus> {
   static override summary = 'Show the progress of a recovery and the next step';
   static override description = `Reads the journal, which is stored with the data and written before and after each
 step. Exits 8 if a step was started but not finished. If the host of a finished recover run cannot be reached, it shows
@@ -60,10 +69,20 @@ what the case directory has recorded. If you name the hosts, it shows their last
   };
 
   /** With hosts, the run is the one that is recorded there, which anybody may have begun. */
-  protected override async execute(): Promise<Answer<RecoveryStatus>> {
+  protected override async execute(): Promise<Answer<RecoveryStatus | RemovedStatus>> {
+    return this.follow().catch((error: unknown) => {
+      if (!(error instanceof RemovedError)) throw error;
+      return answerRemoval(error.removal);
+    });
+  }
+
+  private async follow(): Promise<Answer<RecoveryStatus | RemovedStatus>> {
     const { args, flags } = await this.parse(RecoverStatus);
     const run = namesHosts(flags) ? await openRun(flags) : null;
-    if (run === null) return super.execute();
+    if (run === null) {
+      const removal = findRemovedCase(flags.case, args.plan) ?? (args.plan ? null : findRemovedData(flags.case));
+      return removal === null || flags.data !== undefined ? super.execute() : answerRemoval(removal);
+    }
     const look = async (): Promise<OtherChanges> => {
       const found = await run.findServers();
       const records = await readRecords(found instanceof InspectorError ? [] : await placesBeside(found.servers));
@@ -77,6 +96,7 @@ what the case directory has recorded. If you name the hosts, it shows their last
     const others = await look().finally(() => run.opened?.close());
     const [running] = others.isRunning ? others.findings : [];
     if (running !== undefined) throw new PartialError(running.message, running.fix);
+    if (run.removal != null) return withChanges(answerRemoval(run.removal), others);
     const plan = await this.openPlan(args.plan, run.journal.caseDir, flags.data);
     return withChanges(await this.about([plan], flags.data), others);
   }
@@ -152,6 +172,16 @@ what the case directory has recorded. If you name the hosts, it shows their last
       },
     };
   }
+}
+
+function answerRemoval(removal: Removal): Answer<RemovedStatus> {
+  return {
+    data: { state: 'removed', removedAt: removal.at, removedBy: removal.by },
+    screen: (style) => [
+      ...head(style, 'REMOVED', 'the recovery is over'),
+      ...hang(style, '  ', `${describeRemoval(removal)}.`),
+    ],
+  };
 }
 
 /** A mistyped name must not look like an untouched directory. One that was moved away leaves its journal. */

@@ -23,6 +23,8 @@ import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { planCommand, undoCommand } from '../../engine/operations/install/plan/commands.ts';
 import { command, type ToolCommand, withFlags } from '../../engine/model/command.ts';
 import { textFlag } from '../../cli/flags/common.ts';
+import { findRemovedCase } from '../../cli/recover/removed.ts';
+import { RemovedError } from '../../engine/operations/change/removals.ts';
 import { hostFlags } from '../../cli/cluster/live-flags.ts';
 import { openRun, undoRunAnswer } from '../../cli/recover/undo-run.ts';
 import type { RunUndoReport } from '../../engine/workflows/recover/run/undo.ts';
@@ -81,6 +83,8 @@ If the disk has been moved or mounted elsewhere since, give the data directory w
         run.opened?.close(),
       );
     }
+    const removal = flags.data === undefined ? findRemovedCase(flags.case, args.plan) : null;
+    if (removal !== null) throw new RemovedError(removal);
     if (args.plan === undefined && flags.data === undefined && !flags.execute) return this.list(findCase(flags.case));
     const { plan, caseDir, given, disks: meant } = await this.asked(args.plan, flags.data, flags.case);
     const undo = args.plan === undefined && flags.data === undefined ? undoCommand(plan, { case: flags.case }) : given;

@@ -56,7 +56,7 @@ export function listLaterChanges(
     .map(({ id }) => id);
 }
 
-function isOfMember(changeId: string): boolean {
+export function isOfMember(changeId: string): boolean {
   return changeId.startsWith('member-');
 }
 

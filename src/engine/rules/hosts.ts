@@ -141,5 +141,24 @@ export const RUNNING = {
       remedy:
         'The old data of a replaced member is still on its host. After an upgrade, finish it, or restore the snapshot as the message says.',
     },
+    'cluster-unhealthy': {
+      cause:
+        '`recover clean` removes nothing unless every member works, has the same data and version, and every named host runs one or was retired.',
+      remedy: 'Run `doctor` with the same hosts, and repair what it names.',
+    },
+    'change-open': {
+      cause:
+        '`recover clean` has found a change or a drill that is not finished, or a record that does not show whether it is.',
+      remedy: 'Finish it with the printed command, or undo it.',
+    },
+    'only-copy': {
+      cause:
+        'Data that was set aside is not proven to hold only writes that the cluster has. `recover clean` keeps it, and removes the rest.',
+      remedy: 'Look at those writes, and put back what you need, with the printed commands.',
+    },
+    'data-removed': {
+      cause: '`recover clean` has removed the data that an undo needs, or the case that a report needs.',
+      remedy: 'To go back to an earlier state, restore a backup.',
+    },
   },
 } as const satisfies Section;

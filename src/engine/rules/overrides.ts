@@ -60,6 +60,7 @@ export const OVERRIDES = {
   'member add': ['block-impossible', 'joins-other-cluster'],
   'member replace': ['block-impossible', 'joins-other-cluster'],
   'recover undo': ['data-moved-on'],
+  'recover clean': ['only-copy'],
   'snapshot rehearse': ['unverified-snapshot', 'transaction-in-doubt', 'not-isolated'],
   'snapshot restore': ['unverified-snapshot', 'forced-recovery', 'history-unproven', 'transaction-in-doubt'],
   'kv restore': [

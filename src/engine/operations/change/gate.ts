@@ -158,6 +158,12 @@ export class Gate {
     return work().finally(() => this.keeper.noteNewData?.());
   }
 
+  /** Removes what earlier changes have left. `work` must not touch the files of a member. */
+  async discard(name: string, work: () => Promise<void>): Promise<void> {
+    await this.begin(`clean up ${name}`);
+    await work();
+  }
+
   /**
    * Makes a call that changes the cluster. No host can check the lock for that, so it is repeated with its checks if
    * this process has been suspended before the request has left it.

@@ -17,6 +17,7 @@ import { isRecord, tryParseJson } from '../../model/is-record.ts';
 import { showList } from '../../model/measure-words.ts';
 import type { RecordPlace } from '../../sites/transport.ts';
 import { fromFormat1, fromSeparateFiles } from './old-record.ts';
+import { parseRemovals, type Removal, REMOVALS_FILE } from './removals.ts';
 
 type ByKind<T> = Readonly<Partial<Record<ChangeKind, T>>>;
 
@@ -32,6 +33,8 @@ export interface Records {
   readonly later: ByKind<RefusedError>;
   /** The highest generation in any of them. */
   readonly generation: number;
+  /** What `recover clean` has removed. */
+  readonly removals?: readonly Removal[];
 }
 
 export const NO_RECORDS: Records = { places: [], found: {}, rivals: {}, doubts: {}, later: {}, generation: 0 };
@@ -55,6 +58,7 @@ export async function readRecords(places: readonly RecordPlace[]): Promise<Recor
     doubts,
     later: byKind(({ later }) => later),
     generation: Math.max(...kinds.map(({ generation }) => generation)),
+    removals: read.flatMap(({ files }) => parseRemovals(files.get(REMOVALS_FILE))),
   };
 }
 

@@ -8,6 +8,7 @@ import type { ClusterAccess } from '../../../sites/servers/access.ts';
 import { Change } from '../../../operations/change/change.ts';
 import type { Gate, Permit } from '../../../operations/change/gate.ts';
 import { readRecords } from '../../../operations/change/records.ts';
+import { findRemoval, RemovedError } from '../../../operations/change/removals.ts';
 import { examineUndo } from './examine-undo.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -172,6 +173,8 @@ async function putBack(
     placesBeside(servers).then(readRecords),
   ]);
   if (within === undefined) refuseNewerRecord(records, journal);
+  const removal = findRemoval(runIdOf(journal.recorded), records.removals);
+  if (removal !== null) throw new RemovedError(removal);
   if (refusal !== null) throw refusal;
   if (hasMovedOn && refuseLoss !== undefined) throw refuseLoss();
   await refuseStops(pending);
