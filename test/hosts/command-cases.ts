@@ -147,6 +147,15 @@ async function changeMembers(operator: HostOperator): Promise<void> {
   assert.deepEqual(await bed.readAll(2), KEPT);
 }
 
+async function cleanUp(operator: HostOperator): Promise<void> {
+  const { bed } = operator;
+  const listSnapshots = async (): Promise<string> =>
+    (await Promise.all(bed.members.map((n) => bed.root(n, 'find /var/lib/raft-inspector -name "*.snap"')))).join('');
+  assert.notEqual(await listSnapshots(), '');
+  await operator.run('recover clean', ...(await operator.confirmed()));
+  assert.equal(await listSnapshots(), '');
+}
+
 /** The hosts have no Node, so the shipper reads a copy of the first one's files on the laptop. */
 async function copyFirstMember(bed: Bed): Promise<void> {
   const copy = 'ssh etcd-1 sudo tar cSf - --exclude "\\*.tmp" -C /var/lib/etcd member | tar xf - --overwrite -C copy';
@@ -224,6 +233,7 @@ export const HOST_CASES: readonly HostCase[] = [
     commands: ['add', 'promote', 'remove', 'replace', 'update', 'wait'].map((verb) => `member ${verb}`),
     run: changeMembers,
   },
+  { title: 'removes what the upgrade has left', commands: ['recover clean'], run: cleanUp },
   {
     title: 'ships the log to a repository, and restores from it after all disks are lost',
     commands: ['recover run', 'snapshot follow'],

@@ -47,8 +47,8 @@ function rowLines(items: readonly Leftover[], style: Style): string[] {
     unwrapped(style),
     rows.map(([, alike]) => alike),
     [
-      { header: '', cell: (alike) => showSize(sizeOf(alike)), align: 'right' },
-      { header: '', cell: (alike) => showAge(Math.min(...alike.map(({ ageMs }) => ageMs))), align: 'right' },
+      { header: '', cell: (alike) => showSize(sizeOf(alike)).padStart(6) },
+      { header: '', cell: (alike) => showAge(Math.min(...alike.map(({ ageMs }) => ageMs))).padStart(10) },
       { header: '', cell: (alike) => showList([...new Set(alike.map(({ host }) => host ?? 'here'))]) },
       { header: '', cell: ([first]) => first && shorten(first, shownPath(first)) },
     ],

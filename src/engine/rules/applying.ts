@@ -83,7 +83,7 @@ export const APPLYING = {
       cause:
         "There is no room for the backup, the result, a rehearsal's copy or `node rekey`. For a running etcd, the " +
         'database is full.',
-      remedy: 'Free some space, or use `--backup-dir`, `--into` or `--scratch`.',
+      remedy: 'Free some space, on a host with `recover clean`, or use `--backup-dir`, `--into` or `--scratch`.',
     },
     'not-possible': {
       cause: 'The files belong to another user and you are not root, or the disk is full, read-only or not accessible.',

@@ -123,7 +123,7 @@ export const REQUESTS = {
     'no-space': {
       cause:
         'For `doctor --execute`, a disk has no room for the copy of the database that a defragmentation writes, or holds the copy of a failed one.',
-      remedy: 'Free some space, or delete that copy with the printed command.',
+      remedy: 'Free some space, for example with `recover clean`, or delete that copy with the printed command.',
       overrideNote: 'only if the keys fit without their history',
     },
     'room-unknown': {

@@ -1,5 +1,6 @@
 import { RefusedError } from '../errors.ts';
 import { shellQuote } from '../model/shell-quote.ts';
+import { FREE_SPACE_ON_HOST } from '../model/free-space.ts';
 import { shellScript } from '../system/shell-script.ts';
 import type { Host } from './host.ts';
 import { runTask, splitRecords } from './task.ts';
@@ -17,7 +18,7 @@ const CAUSES: Readonly<Record<string, (place: string) => readonly [cause: string
     `Run mount -o remount,rw ${shellQuote(place)} there`,
   ],
   mounted: (place) => [`${place} is a mount point, and cannot be replaced`, 'Put a regular file in its place'],
-  full: (place) => [`the file system at ${place} is full`, 'Free some space there'],
+  full: (place) => [`the file system at ${place} is full`, FREE_SPACE_ON_HOST],
   immutable: (place) => [`${place} is immutable`, `Run chattr -i -a ${shellQuote(place)} there`],
   denied: (place) => [`permission is denied for ${place}`, 'Correct its permissions'],
 };

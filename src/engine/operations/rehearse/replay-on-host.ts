@@ -9,6 +9,7 @@ import { runInImage } from '../../sites/inside-server.ts';
 import { CheckFailedError, RefusedError } from '../../errors.ts';
 import type { HostRehearsalRules } from '../../live/servers/driver.ts';
 import { printable } from '../../model/control-characters.ts';
+import { FREE_SPACE_ON_HOST } from '../../model/free-space.ts';
 import { firstSetting } from '../../model/host-rules.ts';
 import { showSize } from '../../model/measure-words.ts';
 import { rootOf } from '../../sites/data/change.ts';
@@ -146,7 +147,7 @@ class HostProgram implements RemoteProgram {
     throw new RefusedError(
       'no-space',
       `${this.host} has ${showSize(freeBytes)} free, and the replay there needs ${showSize(needed)}`,
-      'No data was changed. Free some space there, or name a server program on this machine with --binary',
+      `No data was changed. ${FREE_SPACE_ON_HOST}. Or name a server program on this machine with --binary`,
     );
   }
 

@@ -1,4 +1,5 @@
 import { DriftError, type InspectorError, PartialError, RefusedError, UnreadableError } from '../../errors.ts';
+import { FREE_SPACE_ON_HOST } from '../../model/free-space.ts';
 import type { HostResult } from '../host.ts';
 import { type HostData, placeName } from './shape.ts';
 
@@ -79,7 +80,7 @@ export function scriptError(data: HostData, result: HostResult, phase: 'read' | 
   const problem = isFull
     ? `the disk of ${dataDir} on ${host.name} is full`
     : `${dataDir} on ${host.name} cannot be changed (${said})`;
-  const hint = `${isFull ? 'Free some space there' : 'Remove the cause'}. ${AGAIN}`;
+  const hint = `${isFull ? FREE_SPACE_ON_HOST : 'Remove the cause'}. ${AGAIN}`;
   if (phase === 'swap') return new PartialError(problem, hint);
   return new RefusedError(isFull ? 'no-space' : 'not-possible', `${problem}; its data was not changed`, hint);
 }

@@ -3,6 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { DriftError, RefusedError } from '../../errors.ts';
 import { showSize } from '../../model/measure-words.ts';
+import { FREE_SPACE_ON_HOST } from '../../model/free-space.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
 import {
   type ByteRange,
@@ -240,7 +241,7 @@ export function checkRoom(listing: Listing, change: Change, home = chooseHome(li
     'no-space',
     `${listing.data.host.name} has ${showSize(short.freeBytes)} free in ${short.directory} and needs ` +
       `${showSize(short.neededBytes)}; its data was not changed`,
-    'Free some space there, then run the command again',
+    `${FREE_SPACE_ON_HOST}. Then run the command again`,
   );
 }
 

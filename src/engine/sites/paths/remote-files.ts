@@ -9,6 +9,7 @@ import { type Host, HostError, type HostResult } from '../host.ts';
 import { sudoPasswords } from '../sudo-password.ts';
 import { openHost, transportOf } from '../transports.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
+import { FREE_SPACE_ON_HOST } from '../../model/free-space.ts';
 import { cannotWrite } from '../../system/new-file.ts';
 import { LOST_AND_FOUND, WORK_DIRECTORY } from '../../system/not-data.ts';
 import { noteLockedCopy } from '../../system/proc.ts';
@@ -272,7 +273,7 @@ export async function writeOnHost(place: HostPath, content: { file: string } | {
     throw new RefusedError(
       'no-space',
       `${hostOf(place).name} has ${sizes}`,
-      'Free some space there, or choose another disk',
+      `${FREE_SPACE_ON_HOST}. Or choose another disk`,
     );
   }
   if (end.code !== 0)

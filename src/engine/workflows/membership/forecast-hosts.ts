@@ -6,6 +6,7 @@ import { measureData } from '../../sites/data.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import type { NewMember } from '../../live/membership-rules.ts';
 import { type Forecast, mergeForecasts } from '../../model/forecast.ts';
+import { FREE_SPACE_ON_HOST } from '../../model/free-space.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
@@ -125,6 +126,6 @@ export function judgeSpace({ host, dataDir, freeBytes }: HeldData, members: read
   const problem = `${dataDir} on ${host} has ${showSize(freeBytes)} free, and the data of a member takes ${showSize(needed)}`;
   if (freeBytes >= needed) return { warnings: [`${problem}. It may need twice as much while it catches up.`] };
   return {
-    obstacles: [new RefusedError('no-space', problem, 'Free some space there, then run the same command again')],
+    obstacles: [new RefusedError('no-space', problem, `${FREE_SPACE_ON_HOST}. Then run the same command again`)],
   };
 }

@@ -73,7 +73,10 @@ async function storeOn({ host: own, data }: HostServer, taken: DownloadedSnapsho
   );
   const [free, needed] = [Number(blocks) * Number(blockSize), ROOM_FACTOR * fs.statSync(taken.path).size + SPARE_BYTES];
   if (!(free >= needed))
-    throw new CheckFailedError(`${host.name} has ${showSize(free)} free, and should have ${showSize(needed)}`, '');
+    throw new CheckFailedError(
+      `${host.name} has ${showSize(free)} free, and should have ${showSize(needed)} (recover clean may free some)`,
+      '',
+    );
   const prefix = `${directory}/${plan.kind}-${plan.from.replaceAll(/[^\w.-]/g, '-')}-${plan.planId.slice(0, 8)}-`;
   const file = `${prefix}${new Date(taken.takenAtMs).toISOString().replaceAll(/\D/g, '')}.snap`;
   await sendFile(host, taken.path, file);

@@ -75,7 +75,8 @@ export function judgeRoom({ cures, space, rooms, overrides, execute }: RoomFacts
       anyway !== null && fitting > 0 && cures.some(({ kind }) => kind === 'compact')
         ? `\nIf you know that the keys take less than ${showSize(Math.floor(fitting))} without their history: ${anyway}`
         : '';
-    const fix = 'Free that much space or enlarge the volume, and run this again';
+    const fix =
+      'Free that much space or enlarge the volume, and run this again. recover clean shows what earlier changes have left there';
     return refuse(short.join('; '), fix, ifHistory, overrides.includes('no-space'));
   }
 

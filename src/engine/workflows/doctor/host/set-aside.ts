@@ -8,12 +8,12 @@ export function withSetAside(checks: readonly DoctorCheck[], found: readonly Set
   const places = showList(found.map(({ directory, bytes }) => `${directory} (${showSize(bytes)})`));
   const detail = `earlier data that was set aside is in ${places}`;
   const advice =
-    `The ${detail}. Once no recovery or undo is unfinished, and you need neither that data nor an undo, ` +
-    'it can be moved to another disk or removed while the server runs';
+    `The ${detail}. recover clean removes it from a healthy cluster. Until then, if no recovery or undo is ` +
+    'unfinished, it can be moved to another disk while the server runs';
   const others = checks
     .filter(({ name, ok }) => name !== 'leftovers' || ok !== true)
     .map((check) =>
       check.name === 'disk-space' && check.fix !== undefined ? { ...check, fix: `${check.fix}. ${advice}` } : check,
     );
-  return [...others, { name: 'leftovers', ok: null, detail }];
+  return [...others, { name: 'leftovers', ok: null, detail: `${detail}; recover clean removes it` }];
 }

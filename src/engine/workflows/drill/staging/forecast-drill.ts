@@ -6,6 +6,7 @@ import type { LiveCluster } from '../../../live/cluster.ts';
 import { isDenied } from '../../../live/failures.ts';
 import type { Issuing } from '../../../live/join-rules.ts';
 import { CLEAR_FORECAST, type Forecast } from '../../../model/forecast.ts';
+import { FREE_SPACE_ON_HOST } from '../../../model/free-space.ts';
 import { showSize } from '../../../model/measure-words.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import type { ClusterAccess } from '../../../sites/servers/access.ts';
@@ -102,7 +103,7 @@ export async function forecastRecovery(
     throw new RefusedError(
       'no-space',
       `${server.data.dataDir} on ${server.host.name} has ${showSize(freeBytes)} free, and a second copy of its data needs ${showSize(bytes)}`,
-      'Free some space there, for example the data that earlier drills have set aside',
+      FREE_SPACE_ON_HOST,
     );
   };
   // What is a risk in an outage is a reason not to begin a drill.

@@ -12,6 +12,8 @@ export interface Ownership {
   /** The ids of its runs, and of the changes that have a journal in its data directories. */
   readonly changes: readonly string[];
   readonly upgrades: readonly string[];
+  /** The directories of its records, each ending with a slash. */
+  readonly records: readonly string[];
   /** The directories of the running member, without symbolic links. */
   readonly liveDirectories: readonly string[];
 }
@@ -27,9 +29,12 @@ export function sortLeftovers(host: string, entries: readonly HostLeftover[], ow
   const clusters = entries.filter(
     ({ area, path: file }) => area === 'changes' && path.posix.basename(file).startsWith(`${own.product}-`),
   );
+  const isOwnRecord = ({ path: file }: HostLeftover): boolean =>
+    own.records.some((place) => place.endsWith(`/${path.posix.basename(file)}/`));
+  const isOnlyCluster = clusters.length > 0 && clusters.every(isOwnRecord);
   return entries.map((entry) => {
     const { path: file, bytes, ageMs, use } = entry;
-    const sorted = sortEntry(entry, own, clusters.length === 1);
+    const sorted = sortEntry(entry, own, isOnlyCluster);
     const isUsed = use === 'used' || own.liveDirectories.some((directory) => isBelow(directory, file));
     const inUse = isUsed ? 'A process uses it, or a file system is mounted in it.' : undefined;
     const obstacle = use === 'link' ? IS_LINK : (inUse ?? sorted.obstacle);

@@ -126,6 +126,12 @@ async function findAll(seen: Seen, listings: readonly Listing[], options: Survey
   const journals = listings.flatMap((listing) => listing.journals);
   const changes = [...idsOf(records.found.recovery), ...journals.map(changeIdOf)];
   const upgrades = idsOf(records.found.upgrade);
+  const own = {
+    product: product.name,
+    changes,
+    upgrades,
+    records: records.places.flatMap((place) => place.locate?.('') ?? []),
+  };
   const onHosts = await settleAll(
     hosts.map(async ({ name, server: { host, data } }, at) => {
       const machine = machineOf(host);
@@ -134,7 +140,7 @@ async function findAll(seen: Seen, listings: readonly Listing[], options: Survey
         machine ? listLeftovers(machine, null) : [],
       ]);
       const liveDirectories = listings[at]?.directories.map(({ real }) => real) ?? [];
-      return sortLeftovers(name, entries.flat(), { product: product.name, changes, upgrades, liveDirectories });
+      return sortLeftovers(name, entries.flat(), { ...own, liveDirectories });
     }),
   );
   const shared = records.places.flatMap(({ name, isShared }): Found[] =>

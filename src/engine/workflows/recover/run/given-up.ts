@@ -5,6 +5,7 @@ import { keepCopy, lackForCopy } from '../../../sites/data/keep-copy.ts';
 import { listData, type Listing } from '../../../sites/data/listing.ts';
 import { updateMirror } from '../../../sites/data/mirror.ts';
 import { commandText } from '../../../model/command.ts';
+import { FREE_SPACE_ON_HOST } from '../../../model/free-space.ts';
 import { showSize } from '../../../model/measure-words.ts';
 import type { GivenUpWrites } from '../../../model/run-report.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
@@ -22,7 +23,7 @@ export class NoRoomForCopyError extends RefusedError {
     super(
       'no-space',
       `the start of ${listing.data.host.name} may cut its log, and its disk lacks ${showSize(lackForCopy(listing))} for a copy of the data`,
-      'Free some space there, or add --no-data-on-hosts, which keeps the copy with its secrets on this machine',
+      `${FREE_SPACE_ON_HOST}. Or add --no-data-on-hosts, which keeps the copy with its secrets on this machine`,
     );
   }
 }

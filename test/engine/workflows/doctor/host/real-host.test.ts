@@ -65,7 +65,7 @@ describe('doctor host on real files and sockets', () => {
     fs.writeFileSync(path.join(kept, 'db'), randomBytes(3e6));
     const [check] = await named();
     assert.deepEqual([check?.name, check?.ok, check?.fix], ['leftovers', null, undefined]);
-    assert.match(check?.detail ?? '', /set aside is in \S.* \([23](?:\.\d)? MB\)$/);
+    assert.match(check?.detail ?? '', /set aside is in \S.* \([23](?:\.\d)? MB\); recover clean removes it$/);
   });
 
   it('makes the same checks on a host as on this machine', async () => {
