@@ -14,6 +14,7 @@ describe('recover clean in Docker', function () {
     const listContainers = async () => (await machine.engine('ps', '--all', '--format={{.ID}}')).split('\n').sort();
     const volume = (await machine.engine('volume', 'inspect', '--format={{.Mountpoint}}', 'etcd-3')).trim();
     const findKept = () => machine.run('find', `${volume}/.raft-inspector`, '-name', 'db');
+    const type = (line: string) => bed().spawnCli(line.split(' ').slice(1), machine).ended;
     const containers = await listContainers();
     await etcd.lose(etcd.members[0]!);
     await etcd.lose(etcd.members[1]!);
@@ -27,12 +28,12 @@ describe('recover clean in Docker', function () {
       withheld.map(({ host }) => host),
       ['etcd-3'],
     );
-    assertExit(await bed().spawnShell(withheld[0]!.commands[0]!, machine).ended, 0);
+    assertExit(await type(withheld[0]!.commands[0]!), 0);
     assertExit(await bed().spawnCli([...clean, '--execute', '--confirm', data.clusterId!], machine).ended, 4);
     assert.notEqual(await findKept(), '');
 
     const { next } = await answerOf(bed(), [...clean, '--override', 'only-copy'], machine);
-    assertExit(await bed().spawnShell(next[0]!, machine).ended, 0);
+    assertExit(await type(next[0]!), 0);
     assert.equal(await findKept(), '');
     const left = (await answerOf<CleanReport>(bed(), clean, machine)).data.items;
     assert.deepEqual(

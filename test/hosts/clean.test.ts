@@ -158,7 +158,7 @@ describe('recover clean after the changes of a quarter', function () {
         [],
       );
       assert.deepEqual(
-        await bed.findText(n, 'dropped-3').then((all) => all.filter((file) => !file.includes('/repo/'))),
+        await bed.findText(n, 'dropped-3').then((all) => all.filter((file) => !/\/repo\/|\.test\.ts$/.test(file))),
         [],
       );
     }

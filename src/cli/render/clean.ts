@@ -57,7 +57,7 @@ function rowLines(items: readonly Leftover[], style: Style): string[] {
 }
 
 function showAge(ms: number): string {
-  return `${showDuration(Math.max(ms, 10_000)).split(' ').slice(0, 2).join(' ')} old`;
+  return ms < 10_000 ? `${Math.floor(ms / 1000)} s old` : `${showDuration(ms).split(' ').slice(0, 2).join(' ')} old`;
 }
 
 function shorten({ host }: Leftover, file: string): string {

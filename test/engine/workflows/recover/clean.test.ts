@@ -18,6 +18,7 @@ import {
   findOnThisMachine,
   removeOnThisMachine,
 } from '../../../../src/engine/workflows/recover/clean/on-this-machine.ts';
+import { findIllness } from '../../../../src/engine/workflows/recover/clean/readiness.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 
@@ -153,6 +154,41 @@ describe('what recover clean may remove', () => {
   it('reads the stored record of removals', () => {
     const removals = parseRemovals(fs.readFileSync(path.join(ROOT, 'fixtures/cases/cleaned.json'), 'utf8'));
     assert.deepEqual([findRemoval(RUN, removals)?.by, findRemoval(RUN.slice(0, -1), removals)], ['sre@laptop', null]);
+  });
+});
+
+describe('whether recover clean may remove anything', () => {
+  const members = ['a', 'b', 'c'].map((id) => ({
+    id,
+    name: id,
+    role: 'voter',
+    healthy: true,
+    version: '1',
+    addresses: [],
+  }));
+  const whole = { clusterId: 'one', leader: 'a', members, pendingChange: null, removedIds: [] };
+  const host = (name: string, list: object | null, more = {}) => ({
+    name,
+    identity: { id: name, name, address: null },
+    isRunning: list !== null,
+    state: list && { state: 'serving', memberId: name },
+    cluster: observed(list && { list: { ...whole, ...list } }),
+    ...more,
+  });
+  const withLast = (more: object) => ({ members: members.with(2, { ...members[2]!, ...more }) });
+  const illness = (hosts: object[], difference: string | null = null) =>
+    findIllness(hosts as never, observed(difference), undefined) ?? 'none';
+
+  it('needs one cluster whose members all work and agree, also those on no named host', () => {
+    assert.equal(illness([host('a', {}), host('b', {})]), 'none');
+    assert.match(illness([host('a', null)]), /no cluster serves/);
+    assert.match(illness([host('a', {}), host('b', { clusterId: 'two' })]), /different clusters/);
+    assert.match(illness([host('a', withLast({ healthy: false }))]), /c does not work/);
+    assert.match(illness([host('a', withLast({ version: '2' }))]), /different versions/);
+    assert.match(illness([host('a', {})], 'their hash differs'), /different data/);
+    assert.match(illness([host('a', { alarms: ['CORRUPT'] })]), /alarm/);
+    assert.match(illness([host('a', {}), host('stranger', null)]), /no member of it serves on stranger/);
+    assert.match(illness([host('a', {}, { lostFiles: observed([{}]) })]), /deleted while it runs/);
   });
 });
 

@@ -15,7 +15,15 @@ import { removeLeftovers } from '../../../sites/data/leftovers.ts';
 import { listData } from '../../../sites/data/listing.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { placeOn } from '../run/given-up.ts';
-import { type Content, findRecordedDoubt, isCandidate, judgeLeftovers, judgeListed, type Limits } from './judge.ts';
+import {
+  type Content,
+  findRecordedDoubt,
+  isCandidate,
+  judgeLeftovers,
+  judgeListed,
+  type Limits,
+  runOf,
+} from './judge.ts';
 import { type CleanReport, type Found, isRemoved, type Leftover } from './leftover.ts';
 import { holdsRecovery, removeOnThisMachine } from './on-this-machine.ts';
 import { compareWithMembers } from './readiness.ts';
@@ -100,7 +108,9 @@ function listWaysToWrites(data: Found, content: Content | undefined, survey: Sur
   const source = placeOn(host, data.path);
   if (content?.kind === 'unreadable') return [commandText('inspect fsck', [source])];
   const writes = content?.kind === 'compared' && content.unshared.isKnown ? content.unshared.value : null;
-  const range = { 'from-index': writes?.from, 'to-index': writes?.to, tail: writes === null ? 20 : undefined };
+  const { isRewind, keptTo } = runOf(data, survey.history) ?? {};
+  const from = writes?.from ?? (isRewind === true && keptTo !== undefined ? keptTo + 1 : undefined);
+  const range = { 'from-index': from, 'to-index': writes?.to, tail: from === undefined ? 20 : undefined };
   const putBack = commandText('kv restore', [], { prefix: placeholder('prefix'), source, ...options.connection });
   return [commandText('inspect log', [source], range), ...(survey.product.data?.loadKeyRules ? [putBack] : [])];
 }

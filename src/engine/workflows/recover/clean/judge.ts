@@ -13,6 +13,8 @@ export interface KnownRun {
   readonly isRewind: boolean;
   /** Whether it is finished and not undone, and nothing has rebuilt the cluster since. */
   readonly stands: boolean;
+  /** The last entry of the old cluster that it has kept, if it has rebuilt one. */
+  readonly keptTo?: number | undefined;
 }
 
 export interface History {
@@ -56,7 +58,7 @@ const KEPT_FOR: Readonly<Partial<Record<LeftoverKind, string>>> = {
   'repository-note': 'The repositories that this user has written to, so that one which vanishes is noticed.',
 };
 
-function runOf({ changes }: Found, { runs }: History): KnownRun | undefined {
+export function runOf({ changes }: Found, { runs }: History): KnownRun | undefined {
   const own = runs.filter(({ id }) => changes.some((changeId) => isPartOf(changeId, id)));
   return own.find(({ loss }) => loss !== 'none') ?? own.find(({ stands }) => !stands) ?? own[0];
 }

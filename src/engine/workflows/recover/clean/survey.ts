@@ -178,6 +178,7 @@ function readHistory(records: Records, listings: readonly Listing[], places: Loc
     id,
     loss: loss?.verdict ?? 'possible',
     isRewind: args[0] === REWIND,
+    keptTo: lines.findLast((line) => line.event === 'rebuild')?.rebuild.former.lastIndex,
     stands: !isOpen && !lines.some(({ event }) => event === 'undoing') && !isRebuiltSince(id),
   }));
   const inCases = listCases(places).flatMap((directory) => orElse(() => readRunOfCase(directory), []));
@@ -197,5 +198,6 @@ function readRunOfCase(directory: string): KnownRun[] {
   const [first] = journal.all('confirmed');
   if (first === undefined || journal.isUnfinished) return [];
   const { loss, rewind } = incidentReport(journal, 'done', null);
-  return [{ id: first.runId, loss: loss.verdict, isRewind: rewind !== undefined, stands: false }];
+  const keptTo = journal.all('rebuild').at(-1)?.rebuild.former.lastIndex;
+  return [{ id: first.runId, loss: loss.verdict, isRewind: rewind !== undefined, stands: false, keptTo }];
 }
