@@ -54,12 +54,9 @@ describe('recover clean after the changes of a quarter', function () {
     const [files, confirmed] = [await listOthers(), await operator.confirmed()];
     await bed.stopService(3);
     operator.hosts = [1, 2];
-    const { findings, data } = await clean(4, ...GIVE_UP, ...confirmed);
+    const { error, data } = await clean(4, ...GIVE_UP, ...confirmed);
     operator.hosts = bed.members;
-    assert.deepEqual(
-      [findings[0]?.rule, data.state, data.unnamedMembers],
-      ['cluster-unhealthy', 'refused', ['etcd-3']],
-    );
+    assert.deepEqual([error?.rule, data.state, data.unnamedMembers], ['cluster-unhealthy', 'refused', ['etcd-3']]);
     assert.ok(data.items.some(({ kind, bytes }) => kind === 'set-aside' && bytes > 0));
     await bed.startService(3);
     await bed.waitHealthy();
@@ -90,7 +87,7 @@ describe('recover clean after the changes of a quarter', function () {
     await bed.client(['sh', '-c', `mkdir colleague && cp -a ${caseDir} colleague && echo mine >${caseDir}/notes.txt`]);
     await show(`raft-inspector recover clean ${bed.hostFlags().join(' ')}`);
     const answer = await execute(4);
-    assert.equal(answer.findings[0]?.rule, 'only-copy');
+    assert.equal(answer.error?.rule, 'only-copy');
     const rewound = answer.data.items.filter(({ action, reason }) => action === 'withhold' && /rewind/.test(reason));
     assert.deepEqual(
       rewound.map(({ host }) => host),
@@ -110,7 +107,7 @@ describe('recover clean after the changes of a quarter', function () {
     const record = () => bed.root(1, 'cat /var/lib/raft-inspector/changes/*/member.json');
     await waitFor('an open record', async () => /"isOpen":true/.test(await record()), 60_000, 50);
     await replacing.kill();
-    await waitFor('the end of its lock', async () => (await clean(4, ...GIVE_UP)).findings[0]?.rule === 'change-open');
+    await waitFor('the end of its lock', async () => (await clean(4, ...GIVE_UP)).error?.rule === 'change-open');
     await operator.run('member replace', 'etcd-2', 'etcd-2', ...confirmed);
     await bed.waitHealthy();
   });

@@ -3,19 +3,20 @@ import { durationFlag, givenFlags, textFlag, withJoinedLists } from '../../cli/f
 import { openHosts } from '../../cli/flags/hosts.ts';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags, consentTo, executeFlags } from '../../cli/frame/change-command.ts';
-import { showWarning } from '../../cli/frame/output-options.ts';
+import { withPartialResult } from '../../cli/frame/failure.ts';
+import { showOnStderr, showWarning } from '../../cli/frame/output-options.ts';
 import { historyFlag } from '../../cli/practice/drill-session.ts';
 import { cleanLines } from '../../cli/render/clean.ts';
 import { NAME_ALL_HOSTS } from '../../engine/cluster/named-hosts.ts';
-import { EXIT, type InspectorError, NoClusterError, RefusedError, UsageError } from '../../engine/errors.ts';
-import { command, formatCommand, type ToolCommand, withFlags } from '../../engine/model/command.ts';
+import { type InspectorError, NoClusterError, RefusedError, UsageError } from '../../engine/errors.ts';
+import { command, type Command, formatCommand, withFlags } from '../../engine/model/command.ts';
 import { type Finding, finding } from '../../engine/model/finding.ts';
 import { counted, showList } from '../../engine/model/measure-words.ts';
 import { OVERRIDES } from '../../engine/rules/overrides.ts';
 import { isDirectory } from '../../engine/system/file-source.ts';
 import { type CleanReport, isRemoved } from '../../engine/workflows/recover/clean/leftover.ts';
 
-const [ONLY_COPY] = OVERRIDES['recover clean'];
+const ONLY_COPY = 'only-copy';
 const { endpoint: _endpoint, lab: _lab, ...clusterFlags } = liveFlags;
 
 export default class RecoverClean extends ChangeCommand<CleanReport> {
@@ -74,14 +75,13 @@ which exist nowhere else stays, and the rest is removed. It then exits with 4 to
       const plan = await planClean(options);
       const { report } = plan;
       const { refusal } = plan.survey;
-      if (refusal !== null) return answerRefusal(report, refusal);
-      const findings = listFindings(report, preview);
-      const answer = (data: CleanReport): Answer<CleanReport> => ({
-        data,
-        findings,
-        exits: flags.execute && findings.some(({ rule }) => rule === ONLY_COPY) ? [EXIT.refused] : [],
-        screen: (style) => cleanLines(data, findings, style),
-      });
+      const isIll = refusal instanceof RefusedError && refusal.rule === 'cluster-unhealthy';
+      if (refusal !== null) throw this.refuse(refusal, report, isIll ? [command('doctor')] : refusal.next);
+      const givingUp = withFlags(preview, { override: [ONLY_COPY] });
+      const answer = (data: CleanReport): Answer<CleanReport> => {
+        const findings = [...warnOfUnnamed(data), ...warnOfWithheld(data, givingUp)];
+        return { data, findings, screen: (style) => cleanLines(data, findings, style) };
+      };
       const clusterId = report.clusterId ?? '';
       const isDue = report.items.some(isRemoved);
       const loses = report.items.some(({ action }) => action === 'give-up');
@@ -92,38 +92,38 @@ which exist nowhere else stays, and the rest is removed. It then exits with 4 to
       const consent = await consentTo({ ...request, preview: answer(report).screen });
       const executing = withFlags(again, executeFlags(clusterId, true));
       if (consent === 'preview') return { ...answer(report), next: isDue ? [executing] : [] };
-      if (!isDue) return answer({ ...report, state: 'already', changed: false });
-      return answer(await carryOutClean(plan, options, () => this.changing(executing)));
+      const done: CleanReport = isDue
+        ? await carryOutClean(plan, options, () => this.changing(executing))
+        : { ...report, state: 'already', changed: false };
+      const withheld = describeWithheld(done);
+      if (withheld === null) return answer(done);
+      const hint = 'Nothing else is left to remove. Put back what you need with the commands in the list';
+      throw this.refuse(new RefusedError(ONLY_COPY, withheld, hint), done, [givingUp]);
     } finally {
       await opened.close();
     }
   }
+
+  /** The list is shown anyway, because whoever lacks space has to know what takes it. */
+  private refuse(error: InspectorError, report: CleanReport, next: readonly Command[]): InspectorError {
+    if (!this.globals.json && !this.globals.quiet)
+      showOnStderr((style) => [...cleanLines(report, warnOfUnnamed(report), style), '']);
+    return withPartialResult(error, { data: report, next });
+  }
 }
 
-/** The list is shown anyway, because whoever lacks space has to know what takes it. */
-function answerRefusal(report: CleanReport, refusal: InspectorError): Answer<CleanReport> {
-  if (!(refusal instanceof RefusedError)) throw refusal;
-  const findings = [finding(refusal.rule, 'error', refusal.message, { fix: refusal.hint })];
-  return {
-    data: report,
-    findings,
-    exits: [EXIT.refused],
-    next: refusal.rule === 'cluster-unhealthy' ? [command('doctor')] : [],
-    screen: (style) => cleanLines(report, findings, style),
-  };
+function describeWithheld({ items }: CleanReport): string | null {
+  const count = items.filter(({ action }) => action === 'withhold').length;
+  return count === 0 ? null : `${counted(count, 'item')} may hold writes that exist nowhere else, and will stay`;
 }
 
-function listFindings({ items, unnamedMembers }: CleanReport, preview: ToolCommand<'recover clean'>): Finding[] {
-  const withheld = items.filter(({ action }) => action === 'withhold');
-  const giveUp = formatCommand(withFlags(preview, { override: [ONLY_COPY] }));
-  const onlyCopy = finding(
-    ONLY_COPY,
-    'warn',
-    `${ONLY_COPY}: ${counted(withheld.length, 'item')} may hold writes that exist nowhere else, and will stay`,
-    { fix: `To give those writes up: ${giveUp}` },
-  );
-  const unnamed = finding('members-unnamed', 'warn', `the files of ${showList(unnamedMembers)} were not looked at`, {
-    fix: NAME_ALL_HOSTS,
-  });
-  return [...(unnamedMembers.length > 0 ? [unnamed] : []), ...(withheld.length > 0 ? [onlyCopy] : [])];
+function warnOfWithheld(report: CleanReport, givingUp: Command): Finding[] {
+  const message = describeWithheld(report);
+  const fix = `To give those writes up: ${formatCommand(givingUp)}`;
+  return message === null ? [] : [finding(ONLY_COPY, 'warn', message, { fix })];
+}
+
+function warnOfUnnamed({ unnamedMembers }: CleanReport): Finding[] {
+  const message = `the files of ${showList(unnamedMembers)} were not looked at`;
+  return unnamedMembers.length === 0 ? [] : [finding('members-unnamed', 'warn', message, { fix: NAME_ALL_HOSTS })];
 }

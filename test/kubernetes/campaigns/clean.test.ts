@@ -32,7 +32,7 @@ describe('recover clean --statefulset', function () {
       const left = await operator.succeed<CleanReport>('recover clean');
       assert.deepEqual([setAside(left), left.items.filter(({ kind }) => kind === 'unknown')], [[], []]);
       const undo = await operator.run('recover undo', '--execute');
-      assert.deepEqual([undo.exit.code, undo.findings[0]?.rule], [4, 'data-removed'], undo.said);
+      assert.deepEqual([undo.exit.code, undo.error?.rule], [4, 'data-removed'], undo.said);
       assert.deepEqual(fs.readdirSync(operator.directory), []);
       await workload.waitHealthy({ unseal: false });
       await operator.assertNothingLeft();
