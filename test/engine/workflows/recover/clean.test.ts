@@ -18,7 +18,7 @@ import {
   findOnThisMachine,
   removeOnThisMachine,
 } from '../../../../src/engine/workflows/recover/clean/on-this-machine.ts';
-import { findIllness } from '../../../../src/engine/workflows/recover/clean/readiness.ts';
+import { findIllness, needsItsData } from '../../../../src/engine/workflows/recover/clean/readiness.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 
@@ -178,6 +178,16 @@ describe('whether recover clean may remove anything', () => {
   const withLast = (more: object) => ({ members: members.with(2, { ...members[2]!, ...more }) });
   const illness = (hosts: object[], difference: string | null = null) =>
     findIllness(hosts as never, observed(difference), undefined) ?? 'none';
+
+  it('takes a run that still checks its source, an undo and a drill for open, however whole the cluster looks', () => {
+    const isOpen = (kind: 'recovery' | 'drill', event: string, open = true) =>
+      needsItsData({ kind, isOpen: open, lines: [{ at: '', event }] });
+    assert.deepEqual(
+      [isOpen('recovery', 'full-strength'), isOpen('recovery', 'undoing'), isOpen('drill', 'run')],
+      [true, true, true],
+    );
+    assert.deepEqual([isOpen('recovery', 'serving'), isOpen('recovery', 'full-strength', false)], [false, false]);
+  });
 
   it('needs one cluster whose members all work and agree, also those on no named host', () => {
     assert.equal(illness([host('a', {}), host('b', {})]), 'none');

@@ -67,7 +67,7 @@ export function runOf({ changes }: Found, { runs }: History): KnownRun | undefin
 export function findRecordedDoubt(data: Found, history: History): string | null {
   const run = runOf(data, history);
   if (run?.isRewind === true) return 'a rewind has discarded the writes after its point';
-  if (run !== undefined && run.loss !== 'none') return `its recovery has stated a ${run.loss} loss`;
+  if (run !== undefined && run.loss !== 'none') return `its recovery has a ${run.loss} loss`;
   if (data.kind === 'case')
     return run?.stands === true ? null : 'its copies of data were not compared with the cluster';
   if (data.isDataDir !== true) return 'it is not in a form that can be compared with the cluster';

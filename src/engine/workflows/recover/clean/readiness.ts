@@ -53,6 +53,14 @@ function findIllMembers(list: MemberList, states: StateDifference): string | nul
   return versions.size > 1 ? `its members run different versions: ${showList([...versions].toSorted())}` : null;
 }
 
+/**
+ * Whether a change is open although the members may look as if others had finished it. A run at full strength may still
+ * have to compare the data that it has set aside, an undo needs that data, and so does a drill.
+ */
+export function needsItsData({ kind, isOpen, lines }: Pick<ChangeRecord, 'kind' | 'isOpen' | 'lines'>): boolean {
+  return isOpen && (kind === 'drill' || lines.some(({ event }) => event === 'full-strength' || event === 'undoing'));
+}
+
 export function refuseIllness(illness: string): RefusedError {
   return new RefusedError(
     'cluster-unhealthy',

@@ -33,7 +33,7 @@ import type { History, KnownRun } from './judge.ts';
 import type { Found } from './leftover.ts';
 import { sortLeftovers } from './on-hosts.ts';
 import { findOnThisMachine, listCases, type LocalPlaces } from './on-this-machine.ts';
-import { findIllness, refuseIllness, refuseOpenChange } from './readiness.ts';
+import { findIllness, needsItsData, refuseIllness, refuseOpenChange } from './readiness.ts';
 
 export interface SurveyOptions extends LocalPlaces {
   readonly hosts: readonly Host[];
@@ -104,7 +104,8 @@ async function findOpenChange(
     if (isRunning && findings[0] !== undefined) return refuseOpenChange(findings[0], true);
   }
   // A key whose holder is dead shows no open change, because a killed `recover clean` leaves one too.
-  const { findings } = await findOtherChanges(records, { ...sight, hasLock: true });
+  const list = Object.values(records.found).some(needsItsData) ? null : sight.list;
+  const { findings } = await findOtherChanges(records, { ...sight, list, hasLock: true });
   const servers = hosts.map(({ server }) => server);
   const cuts = await readLeftCuts(await loadCut(servers), servers);
   const swaps = listings.flatMap((listing) => {
@@ -176,7 +177,8 @@ function readHistory(records: Records, listings: readonly Listing[], places: Loc
     });
   const last: KnownRun[] = (run === undefined ? [] : [run]).map(({ id, loss, args, isOpen, lines }) => ({
     id,
-    loss: loss?.verdict ?? 'possible',
+    // A run that others have overtaken has not seen all hosts to the end.
+    loss: loss === null || (isOpen && loss.verdict === 'none') ? 'possible' : loss.verdict,
     isRewind: args[0] === REWIND,
     keptTo: lines.findLast((line) => line.event === 'rebuild')?.rebuild.former.lastIndex,
     stands: !isOpen && !lines.some(({ event }) => event === 'undoing') && !isRebuiltSince(id),
