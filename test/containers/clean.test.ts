@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { CleanReport } from '../../src/engine/workflows/recover/clean/leftover.ts';
+import { waitFor } from '../hosts/bed/processes.ts';
 import { EtcdContainers, onOneMachine } from './bed/clusters.ts';
 import { answerOf, assertExit, recover, useContainers } from './bed/use-bed.ts';
 
@@ -22,7 +23,9 @@ describe('recover clean in Docker', function () {
     await etcd.assertWhole();
 
     const clean = ['recover', 'clean', ...flags];
-    const { data } = await answerOf<CleanReport>(bed(), clean, machine);
+    // On a busy machine, a member may rightly be found slow.
+    const preview = () => waitFor('a preview', () => answerOf<CleanReport>(bed(), clean, machine), 120_000);
+    const { data } = await preview();
     const withheld = data.items.filter(({ action }) => action === 'withhold');
     assert.deepEqual(
       withheld.map(({ host }) => host),
@@ -35,7 +38,7 @@ describe('recover clean in Docker', function () {
     const { next } = await answerOf(bed(), [...clean, '--override', 'only-copy'], machine);
     assertExit(await type(next[0]!), 0);
     assert.equal(await findKept(), '');
-    const left = (await answerOf<CleanReport>(bed(), clean, machine)).data.items;
+    const left = (await preview()).data.items;
     assert.deepEqual(
       left.filter(({ action, kind }) => action !== 'keep' || kind === 'unknown'),
       [],
