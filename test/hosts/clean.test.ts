@@ -31,9 +31,8 @@ describe('recover clean after the changes of a quarter', function () {
   const execute = async (code: number, ...words: string[]) => clean(code, ...words, ...(await operator.confirmed()));
   const kindsWith = ({ data }: Envelope<CleanReport>, action: Leftover['action']) =>
     [...new Set(data.items.flatMap((item) => (item.action === action ? item.kind : [])))].toSorted();
-  const show = async (line: string) => {
+  const type = async (line: string) => {
     const { stdout, stderr, code } = await bed.laptop(line);
-    if (process.env['SHOW']) console.log(`$ ${line}\n${stdout}${stderr}exit ${code}`);
     return { said: stdout + stderr, code };
   };
 
@@ -65,14 +64,13 @@ describe('recover clean after the changes of a quarter', function () {
 
   it('removes what a replacement and an upgrade have left, once it is old enough and confirmed', async () => {
     const files = await listOthers();
-    await show(`raft-inspector recover clean ${bed.hostFlags().join(' ')}`);
     const preview = await clean(0);
     assert.deepEqual(kindsWith(preview, 'remove'), ['case', 'set-aside', 'settings', 'snapshot', 'upgrade-plan']);
     assert.equal((await execute(0, '--older-than', '1d')).data.state, 'already');
     await clean(2, '--execute');
     assert.deepEqual(await listOthers(), files);
 
-    assert.equal((await show(preview.next[0]!)).code, 0);
+    assert.equal((await type(preview.next[0]!)).code, 0);
     assert.deepEqual(
       (await listOthers()).flat().filter((file) => /\.snap$|\/data\/|\/case-|\/upgrades\//.test(file)),
       [],
@@ -85,7 +83,6 @@ describe('recover clean after the changes of a quarter', function () {
     await story.recover(bed);
     const { caseDir } = await story.rewind(bed);
     await bed.client(['sh', '-c', `mkdir colleague && cp -a ${caseDir} colleague && echo mine >${caseDir}/notes.txt`]);
-    await show(`raft-inspector recover clean ${bed.hostFlags().join(' ')}`);
     const answer = await execute(4);
     assert.equal(answer.error?.rule, 'only-copy');
     const rewound = answer.data.items.filter(({ action, reason }) => action === 'withhold' && /rewind/.test(reason));
@@ -95,9 +92,9 @@ describe('recover clean after the changes of a quarter', function () {
     );
     assert.ok(answer.data.items.some(({ action, reason }) => action === 'withhold' && /possible loss/.test(reason)));
     const [list = '', putBack = ''] = rewound[0]!.commands;
-    assert.match((await show(list)).said, /dropped-3/);
-    assert.match((await show(putBack.replace('<prefix>', 'dropped'))).said, /create[^]*dropped-3/);
-    assert.equal((await show(`raft-inspector recover undo --case ${caseDir}`)).code, 0);
+    assert.match((await type(list)).said, /dropped-3/);
+    assert.match((await type(putBack.replace('<prefix>', 'dropped'))).said, /create[^]*dropped-3/);
+    assert.equal((await type(`raft-inspector recover undo --case ${caseDir}`)).code, 0);
   });
 
   it('refuses while a change is open', async () => {
@@ -134,7 +131,6 @@ describe('recover clean after the changes of a quarter', function () {
   });
 
   it('leaves nothing on hosts and laptop that it does not name', async () => {
-    await show(`raft-inspector recover clean ${bed.hostFlags().join(' ')}`);
     const { data } = await execute(0);
     assert.deepEqual(
       [data.state, data.items.filter(({ action, kind }) => action !== 'keep' || kind === 'unknown')],
@@ -176,7 +172,7 @@ describe('recover clean after the changes of a quarter', function () {
       ['raft-inspector recover report', 4],
       ['cd colleague && raft-inspector recover report >/dev/null', 0],
     ] as const) {
-      const result = await show(line);
+      const result = await type(line);
       assert.equal(result.code, code, `${line}\n${result.said}`);
       assert.match(result.said.replaceAll(/\s+/g, ' '), /sre@\S+ removed .* with recover clean/, line);
     }
