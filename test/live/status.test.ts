@@ -55,7 +55,7 @@ describe('live: status of four products', function () {
       env,
     );
     shippers.push(shipper);
-    await until('a snapshot', async () => shipper.stdout.includes('"snapshot"'), 60_000);
+    await until('a snapshot', async () => /"(?:snapshot|resumed)"/.test(shipper.stdout), 60_000);
     return shipper;
   }
 
@@ -144,7 +144,9 @@ describe('live: status of four products', function () {
   it('exits with 3 for a stopped voter, a dead shipper and a failed check, beside a cluster that is gone', async () => {
     await Promise.all([trio.kill('n3'), shippers[2].interrupt(), shippers[3].interrupt()]);
     const checking = await follow('vault', at('vault'), '--rehearse-every', '10s', '--check', 'false');
-    await until('the rehearsal', async () => checking.stdout.includes('"rehearsal"'), 90_000);
+    await until('the rehearsal', async () => /"rehearsal"|"failed"/.test(checking.stdout), 60_000).catch(() =>
+      assert.fail(checking.stdout + checking.stderr),
+    );
     await lone.consul.server.kill();
     const { rows } = await status(3);
     assert.deepEqual(
