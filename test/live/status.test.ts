@@ -144,9 +144,7 @@ describe('live: status of four products', function () {
   it('exits with 3 for a stopped voter, a dead shipper and a failed check, beside a cluster that is gone', async () => {
     await Promise.all([trio.kill('n3'), shippers[2].interrupt(), shippers[3].interrupt()]);
     const checking = await follow('vault', at('vault'), '--rehearse-every', '10s', '--check', 'false');
-    await until('the rehearsal', async () => /"rehearsal"|"failed"/.test(checking.stdout), 60_000).catch(() =>
-      assert.fail(checking.stdout + checking.stderr),
-    );
+    await until('the rehearsal', async () => checking.stdout.includes('the rehearsal has failed'), 90_000);
     await lone.consul.server.kill();
     const { rows } = await status(3);
     assert.deepEqual(
