@@ -20,18 +20,50 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'No shipper for {{ $labels.repository }} answers'
-          description: 'Start raft-inspector snapshot follow.'
+          summary: 'No shipper for {{ $labels.repository }} answers. Type: raft-inspector doctor --repo {{ $labels.repository }}'
+          description: 'Start its unit raft-protect@<name>, or its pod.'
 
-      # A shipper that fails at every start is never scraped. If you have several repositories, repeat this rule for
-      # each of them, with raft_backup_active{repository="..."}.
+      # It also finds a port at which another program answers. Adapt the selector if your job has another name.
+      - alert: RaftBackupTargetDown
+        expr: >-
+          up{job=~"raft-(backup|protect).*"} unless on (job, instance) last_over_time(raft_backup_active[90s])
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No shipper answers at {{ $labels.instance }}. Type there: systemctl status --all "raft-protect@*"'
+          description: 'If it runs, check its address for the metrics, and the firewall.'
+
+      # The same for the pods of the chart, where their labels are mapped as in Prometheus' example for Kubernetes.
+      - alert: RaftBackupPodDown
+        expr: >-
+          up{app_kubernetes_io_name="raft-protect"} unless on (job, instance) last_over_time(raft_backup_active[90s])
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            The shipper at {{ $labels.instance }} does not answer.
+            Type: kubectl logs --namespace {{ or $labels.namespace $labels.kubernetes_namespace }}
+            deployment/{{ $labels.app_kubernetes_io_instance }}
+          description: 'If there is no log, kubectl describe pod says why it does not start.'
+
+      # An instance that fails at every start exports nothing, so another one on its machine reports it.
+      - alert: RaftBackupUnitDown
+        expr: max by (instance, unit) (last_over_time(raft_backup_unit_active[90s])) == 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.unit }} at {{ $labels.instance }} has not started. Type there: systemctl status {{ $labels.unit }}'
+          description: 'If that cluster needs no backup any more, disable the unit.'
+
+      # Nothing else knows of a shipper without a target on a machine of its own. To be told, repeat this rule for each
+      # repository, with raft_backup_active{repository="..."}.
       - alert: RaftBackupNeverSeen
         expr: absent_over_time(raft_backup_active[7d])
         for: 3m
         labels: { severity: critical }
         annotations:
-          summary: 'No shipper of a backup has been scraped'
-          description: 'Check that raft-inspector snapshot follow runs with --metrics, and read its log.'
+          summary: 'No shipper of a backup has been scraped. Type on its host: systemctl status --all "raft-protect@*"'
+          description: 'Check that raft-inspector snapshot follow has an address for its metrics, and read its log.'
 
       # Without a log, the backup is as old as the last snapshot.
       - alert: RaftBackupSnapshotsStopped
@@ -104,3 +136,90 @@ groups:
         annotations:
           summary: 'The token of the backup in {{ $labels.repository }} has ended, or will soon'
           description: 'Put a new token into its file.'
+
+  # The health of the clusters, as their shippers see it. Of several shippers, the best view counts.
+  # If a member needs more than three minutes for a restart, lengthen each 3m here.
+  - name: raft-cluster
+    rules:
+      # Each member has its own timer, so that a rolling restart does not add up.
+      - alert: RaftClusterVoterDown
+        expr: max by (repository, flags, name) (raft_inspector_member_up{repository!="", role="voter"}) == 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The voter {{ $labels.name }} is down. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'It names the cause, and the command that repairs it.'
+
+      # A rolling restart of three voters has no margin from its beginning to its end. So this needs one voter that
+      # stays down, or only two voters. A cluster of one has no margin to lose.
+      - alert: RaftClusterMarginLost
+        expr: >-
+          max by (repository, flags) (raft_inspector_failures_tolerated{repository!=""} and raft_inspector_voters{repository!=""} > 1) == 0
+          and on (repository, flags) (
+            max by (repository, flags, name) (max_over_time(raft_inspector_member_up{repository!="", role="voter"}[3m])) == 0
+            or max by (repository, flags) (max_over_time(raft_inspector_voters{repository!=""}[3m])) == 2
+          )
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No further voter may fail. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'The cluster of {{ $labels.repository }} stops with the next failure. Bring a voter back, or add one.'
+
+      # Autopilot removes a dead server of Consul or Nomad, which is then no voter that is down. After a planned
+      # removal, this ends within half a day.
+      - alert: RaftClusterVoterRemoved
+        expr: >-
+          max by (repository, flags) (raft_inspector_voters{repository!=""})
+          < max by (repository, flags) (quantile_over_time(0.5, raft_inspector_voters{repository!=""}[1d]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The cluster has fewer voters than usual, now {{ $value }}. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'If you have removed a member of the cluster of {{ $labels.repository }} on purpose, silence this.'
+
+      - alert: RaftClusterNoLeader
+        expr: max by (repository, flags) (raft_inspector_has_leader{repository!=""}) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The cluster has no leader. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'Do not force a recovery while a majority can still come back.'
+
+      # The shipper exports this only while it cannot list the members.
+      - alert: RaftClusterServerDown
+        expr: max by (repository, flags, server) (raft_inspector_server_up{repository!=""}) == 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The server {{ $labels.server }} does not serve. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'It names the cause, and the command that repairs it.'
+
+      - alert: RaftClusterHealthUnknown
+        expr: max by (repository, flags) (last_over_time(raft_inspector_health_known{repository!=""}[90s])) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The shipper cannot see the voters. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'The cluster of {{ $labels.repository }} is down, or the log of the shipper names a right that its token lacks.'
+
+      # doctor warns at the same limits as these two.
+      - alert: RaftClusterCertificateExpiring
+        expr: >-
+          min by (repository, flags) (raft_inspector_certificate_expiry_timestamp_seconds{repository!=""}) - time() < 30 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            A certificate {{ if gt $value 0.0 }}expires in {{ humanizeDuration $value }}{{ else }}has expired{{ end }}.
+            Type: raft-inspector doctor {{ $labels.flags }}
+          description: 'Renew it, and restart the member if it still shows the old one.'
+
+      - alert: RaftClusterDatabaseNearQuota
+        expr: >-
+          max by (repository, flags) (raft_inspector_member_database_bytes{repository!=""} / raft_inspector_member_database_quota_bytes{repository!=""})
+          >= 0.7
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A database is at {{ humanizePercentage $value }} of its quota. Type: raft-inspector doctor {{ $labels.flags }}'
+          description: 'A full database refuses writes. doctor shows the steps that free space.'

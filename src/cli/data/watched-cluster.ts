@@ -8,6 +8,7 @@ import { orElse } from '../../engine/system/or-else.ts';
 import { readTokenText } from '../../engine/system/text-file.ts';
 import { openStatusReader } from '../../engine/sites/endpoints/ask-endpoint.ts';
 import { LOCAL_HOST } from '../../engine/sites/servers/local-server.ts';
+import { HealthReader } from '../../engine/workflows/doctor/cluster/health-reader.ts';
 import type { WatchedCluster } from '../../engine/workflows/repository/shipping/cluster-link.ts';
 import { type RecordedServers, STATUS_MS, toBackedUpCluster } from '../../engine/workflows/repository/source.ts';
 import { type LiveFlagValues, openCluster, type OpenedCluster } from '../cluster/live-command.ts';
@@ -55,6 +56,7 @@ export async function openWatchedCluster(flags: Flags, local: LocalMember | unde
         .memberList({ timeoutMs: STATUS_MS })
         .then(opened.compareHosts)
         .catch(() => undefined);
+    const health = new HealthReader(cluster, opened);
     return {
       ...status,
       ...toBackedUpCluster(
@@ -70,6 +72,7 @@ export async function openWatchedCluster(flags: Flags, local: LocalMember | unde
       servers: hosts?.servers.map((server) => ({ endpoint: hosts.access.endpoint(server), data: server.data })) ?? [],
       unusable: hosts?.unusable.map(({ error }) => error) ?? [],
       token: connection.token ?? null,
+      readHealth: () => health.read(),
       hasNewCredentials: () => (readCredentials() ?? used) !== used,
       async close() {
         await Promise.allSettled([status.close(), cluster.close()]);

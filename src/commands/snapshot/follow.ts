@@ -1,6 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import { liveFlags } from '../../cli/cluster/live-command.ts';
 import { readRetention, repoReadFlags, repoWriteFlags, requireRepo, retentionFlags } from '../../cli/data/flags.ts';
+import { openMetrics } from '../../cli/data/shipper-metrics.ts';
 import { readEncryptionChoice, withWaysOn } from '../../cli/data/storing.ts';
 import { loginFlags, openWatchedCluster } from '../../cli/data/watched-cluster.ts';
 import {
@@ -35,6 +36,8 @@ import {
   type ProtectOptions,
   Protector,
 } from '../../engine/workflows/repository/protection/protector.ts';
+import { describeFailure, watchStart } from '../../engine/workflows/repository/protection/start-watch.ts';
+import { ShipperUnit } from '../../engine/workflows/repository/protection/unit.ts';
 import { ClusterLink } from '../../engine/workflows/repository/shipping/cluster-link.ts';
 import { openLocalMember } from '../../engine/workflows/repository/shipping/member.ts';
 import { RemoteMembers } from '../../engine/workflows/repository/shipping/remote-members.ts';
@@ -65,6 +68,7 @@ const proofFlags = {
   ...encryptionFlags,
 };
 
+type TimedEvent = ProtectEvent & { time: string };
 type FlagValues = Values<typeof SnapshotFollow.flags>;
 
 export default class SnapshotFollow extends StreamCommand<null> {
@@ -112,9 +116,31 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
   };
 
   protected async execute(): Promise<Answer<null>> {
+    const unit = ShipperUnit.take(process.env);
+    const tell = async (error: unknown): Promise<never> => {
+      await unit?.notify(describeFailure(error));
+      throw error;
+    };
+    const follow = await this.prepare(unit).catch(tell);
+    async function* events(): AsyncGenerator<TimedEvent> {
+      try {
+        yield* follow();
+      } catch (error) {
+        await tell(error);
+      }
+    }
+    async function* frames(): AsyncGenerator<string[]> {
+      for await (const event of events()) yield [`${showTime(event.time)}  ${printable(describeEvent(event))}`];
+    }
+    return { data: null, screen: () => [], live: { mode: 'append', rows: events, frames } };
+  }
+
+  private async prepare(unit: ShipperUnit | null): Promise<() => AsyncGenerator<TimedEvent>> {
     const { args, flags } = await this.parse(SnapshotFollow);
+    const address = flags.metrics ?? (unit === null ? undefined : process.env['RAFT_INSPECTOR_METRICS'] || undefined);
+    const hasMetrics = address !== undefined || unit?.directory !== undefined;
     checkFlags(flags, args.dir);
-    const options = this.readOptions(flags);
+    const options = { ...this.readOptions(flags), watchesHealth: hasMetrics };
     const repo = requireRepo(flags);
     const store = new PinnedStore(await openRepository(repo), await KnownPlace.of(repo, options.overrides));
     const typed = command('snapshot follow', [args.dir], {
@@ -128,33 +154,28 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     const { stopped, globals } = this;
     this.stopAtTimeout();
 
-    async function* events(): AsyncGenerator<ProtectEvent & { time: string }> {
+    return async function* () {
       const local = args.dir === undefined ? undefined : await openLocalMember(args.dir, flags['wal-dir']);
       await encryptTo(options.recipients ?? []);
       const link = new ClusterLink(() => openWatchedCluster(flags, local));
       const protector = new Protector(store, link, local ?? new RemoteMembers(), options);
-      const stopServing =
-        flags.metrics === undefined
-          ? undefined
-          : await (
-              await import('../../engine/workflows/repository/protection/metrics.ts')
-            ).serveMetrics(flags.metrics, protector);
+      const metrics = hasMetrics ? await openMetrics(address, unit, protector, flags) : null;
+      const ended = new AbortController();
+      if (unit?.isAwaited === true)
+        watchStart(protector, unit, ended.signal).catch((error: unknown) => protector.fail(error));
       try {
         for await (const event of protector.run(stopped))
           if (globals.verbose || event.event !== 'shipped') yield { time: new Date().toISOString(), ...event };
       } catch (error) {
         throw withWaysOn(error, typed);
       } finally {
-        stopServing?.();
+        ended.abort();
+        metrics?.close();
         await link.close();
       }
       // A script that limits the time must not take a run that stored nothing for a backup.
       if (globals.timeout !== undefined && protector.startFailure !== null) throw protector.startFailure;
-    }
-    async function* frames(): AsyncGenerator<string[]> {
-      for await (const event of events()) yield [`${showTime(event.time)}  ${printable(describeEvent(event))}`];
-    }
-    return { data: null, screen: () => [], live: { mode: 'append', rows: events, frames } };
+    };
   }
 
   private readOptions(flags: FlagValues): ProtectOptions {

@@ -18,6 +18,8 @@ export interface ClusterHealth {
   readonly kind: string;
   /** Null if no server has listed the members. */
   readonly list: MemberList | null;
+  /** What the named servers say about themselves, which needs no rights. It is exported only without a list. */
+  readonly servers?: readonly { readonly name: string; readonly isServing: boolean | null }[];
   /** Empty if the product does not report the sizes of its databases. */
   readonly space: readonly MemberSpace[];
   /** When the first of the certificates that were seen expires, or null if none was. */
@@ -73,7 +75,10 @@ export function healthGauges(health: ClusterHealth | null): ClusterGauge[] {
   const expiry = gauge('certificate_expiry_timestamp_seconds', 'When the first certificate expires.', [
     [{}, inSeconds(health.certificateEndsMs)],
   ]);
-  if (list === null) return [known, expiry];
+  if (list === null) {
+    const servers = (health.servers ?? []).map(({ name, isServing }): Sample => [{ server: name, kind }, isServing]);
+    return [known, expiry, gauge('server_up', 'Whether the server says that it serves.', servers)];
+  }
   const sizes = (name: string, help: string, read: (own: MemberSpace) => Value) => {
     const samples = space.flatMap((own): Sample[] => {
       const member = memberOf(list, own.member);

@@ -1,17 +1,23 @@
-import { once } from 'node:events';
-import http from 'node:http';
 import { Counter, Gauge, Registry } from 'prom-client';
-import { UsageError } from '../../../errors.ts';
-import { splitAddress } from '../../../system/route.ts';
+import { healthGauges } from '../../../live/gauges.ts';
 import type { Protector } from './protector.ts';
 import type { TaskStatus } from './scheduler.ts';
 import { lastSuccessMs } from './tasks.ts';
 
-/** Serves the metrics of a shipper at /metrics, and at /ready whether it is ready. Returns the function that stops it. */
-export async function serveMetrics(address: string, protector: Protector): Promise<() => void> {
+export type Metrics = Awaited<ReturnType<Registry['getMetricsAsJSON']>>;
+
+export interface MetricLabels {
+  /** The flags that name the cluster, for the command in an alert. */
+  readonly flags: string;
+  /** The instance of the systemd unit, if one runs the shipper. */
+  readonly unit: string | undefined;
+}
+
+/** Returns the function that reads the metrics of a shipper. That asks no server. */
+export function defineMetrics(protector: Protector, labels: MetricLabels): () => Promise<Metrics> {
   const { follower, scheduler, tokens, store } = protector;
   const registry = new Registry();
-  registry.setDefaultLabels({ repository: store.location });
+  const common = { repository: store.location, ...(labels.unit !== undefined && { unit: labels.unit }) };
   const describe = (name: string, help: string) => ({ name: `raft_backup_${name}`, help, registers: [registry] });
   const secondsSince = (atMs: number): number => Math.max(0, Date.now() - atMs) / 1000;
   const gauge = (name: string, help: string, read: () => number) => [new Gauge(describe(name, help)), read] as const;
@@ -83,21 +89,28 @@ export async function serveMetrics(address: string, protector: Protector): Promi
     ),
   ];
   const failures = new Counter(describe('failures_total', 'Rounds that have failed'));
-  const server = http.createServer((request, response) => {
-    if (request.url === '/ready') return void response.writeHead(protector.isReady ? 200 : 503).end();
-    if (request.url?.split('?')[0] !== '/metrics') return void response.writeHead(404).end();
+  return async () => {
     for (const [each, read] of gauges) each.set(read());
     for (const [task, status] of scheduler.statuses)
       for (const [each, read] of taskGauges) each.set({ task }, read(status));
     failures.reset();
     failures.inc(follower.failures);
-    void registry.metrics().then((text) => response.writeHead(200, { 'content-type': registry.contentType }).end(text));
-  });
-  try {
-    await once(server.listen(splitAddress(address)), 'listening');
-  } catch (cause) {
-    const { code } = cause as NodeJS.ErrnoException;
-    throw new UsageError(`--metrics cannot listen on ${address} (${code})`, 'Give a free host:port', { cause });
+    const all = [registry, describeHealth(protector, labels)];
+    return (await Promise.all(all.map((each) => each.getMetricsAsJSON()))).flat().map((metric) => ({
+      ...metric,
+      values: metric.values.map((sample) => ({ ...sample, labels: { ...common, ...sample.labels } })),
+    }));
+  };
+}
+
+/** A new registry, so that nothing stays of a member that has gone, or of a value that is no longer known. */
+function describeHealth({ healthWatch }: Protector, { flags }: MetricLabels): Registry {
+  const registry = new Registry();
+  for (const { name, help, samples } of healthGauges(healthWatch.health)) {
+    const known = samples.filter(([, value]) => value !== null);
+    if (known[0] === undefined) continue;
+    const gauge = new Gauge({ name, help, labelNames: ['flags', ...Object.keys(known[0][0])], registers: [registry] });
+    for (const [labels, value] of known) gauge.set({ ...labels, flags }, Number(value));
   }
-  return () => void server.close().closeAllConnections();
+  return registry;
 }

@@ -1,6 +1,6 @@
 // The whole of `snapshot follow`: a shipper, the periodic tasks beside it, and the care of its token.
 import { Readable } from 'node:stream';
-import { InspectorError, UnreachableError } from '../../../errors.ts';
+import { InspectorError, UnreachableError, UsageError } from '../../../errors.ts';
 import { resultOrError, unlessFailed } from '../../../live/failures.ts';
 import { showDuration } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
@@ -16,6 +16,7 @@ import { saveToRepository } from '../save.ts';
 import type { ClusterLink } from '../shipping/cluster-link.ts';
 import { Follower, type FollowEvent, type FollowOptions, isMistake } from '../shipping/follow.ts';
 import type { MemberChoice } from '../shipping/member.ts';
+import { HealthWatch } from './health-watch.ts';
 import { isOwnBackup } from './owner.ts';
 import { consultHistory } from './proofs.ts';
 import { runPrune } from './pruning.ts';
@@ -46,6 +47,8 @@ export interface ProtectOptions extends FollowOptions {
   readonly retention: Retention | undefined;
   readonly rehearsal: RehearsalPlan | undefined;
   readonly logsIn: boolean;
+  /** Set if the metrics are served, which show the health of the cluster. */
+  readonly watchesHealth?: boolean;
 }
 
 export type ProtectEvent =
@@ -60,6 +63,7 @@ export class Protector {
   readonly scheduler: Scheduler;
   readonly tokens: TokenKeeper;
   readonly view: RepositoryView;
+  readonly healthWatch: HealthWatch;
   /** Whether the cluster holds data that no backup does, and nobody has accepted that. */
   isPartial = false;
 
@@ -74,6 +78,7 @@ export class Protector {
   private hasLookedForLacks = false;
   /** Until the backups are known to be of this cluster, they do not count, and nothing is pruned or recorded. */
   private isOwner = false;
+  private taskFailure: { readonly error: InspectorError } | null = null;
   private ownerQuestion = { at: 0, pauseMs: TICK_MS };
   /** When the servers were last asked about omitted data, by the monotonic clock. */
   private omissionAt = -Infinity;
@@ -90,6 +95,7 @@ export class Protector {
     this.scheduler = new Scheduler(store, () => this.isOwner);
     this.tokens = new TokenKeeper(link, options.logsIn);
     this.view = new RepositoryView(store);
+    this.healthWatch = new HealthWatch(link);
     this.overrides = options.overrides;
   }
 
@@ -124,6 +130,11 @@ export class Protector {
     return new UnreachableError('no snapshot was stored before the command ended', 'Give it more time with --timeout');
   }
 
+  /** What has kept the last attempt from working, or null. Each attempt that fails gives another object. */
+  get lastFailure(): { readonly error: InspectorError } | null {
+    return this.follower.failure ?? this.taskFailure;
+  }
+
   async *run(stopped: AbortSignal): AsyncGenerator<ProtectEvent> {
     const { ending, events, failures } = this;
     stopped.addEventListener('abort', () => ending.abort());
@@ -132,6 +143,8 @@ export class Protector {
     const beside = [this.repeat(() => this.runTasks()), this.repeat(() => this.watchCredentials())].map((loop) =>
       loop.catch(fail),
     );
+    // Nothing waits for its end, because it only reads.
+    if (this.options.watchesHealth === true) void this.repeat(() => this.watchHealth());
     // The destination is said first, unless the repository is slow to name its keys.
     const shipping = Promise.race([unlessFailed(this.announceDestination()), sleep(TICK_MS, ending.signal)])
       .then(() => this.ship())
@@ -147,7 +160,8 @@ export class Protector {
     if (failures.length > 0) throw failures[0];
   }
 
-  private fail(error: unknown): void {
+  /** Ends `run` with this error. */
+  fail(error: unknown): void {
     this.failures.push(error);
     this.ending.abort();
   }
@@ -175,6 +189,11 @@ export class Protector {
     );
     const [first] = unusable;
     this.report('hosts', first && { message: unusable.map(({ message }) => message).join('; '), hint: first.hint });
+  }
+
+  private async watchHealth(): Promise<void> {
+    await this.healthWatch.lookIfDue();
+    this.report('health', this.healthWatch.problem);
   }
 
   private async runTasks(): Promise<void> {
@@ -238,10 +257,10 @@ export class Protector {
     const isOwn = await isOwnBackup(borrowed.cluster, catalog);
     this.isOwner ||= isOwn === true;
     if (isOwn !== false || !this.follower.isWaiting) return;
-    this.report('owner', {
-      message: `${this.store.location} holds the backups of another cluster, so this one is not backed up`,
-      hint: 'Give each cluster its own repository. After a restore, this ends with the next snapshot',
-    });
+    const message = `${this.store.location} holds the backups of another cluster, so this one is not backed up`;
+    const hint = 'Give each cluster its own repository. After a restore, this ends with the next snapshot';
+    this.taskFailure = { error: new UsageError(message, hint) };
+    this.report('owner', { message, hint });
   }
 
   private listTasks(): Task[] {
@@ -378,6 +397,7 @@ export class Protector {
   private reportTask({ name }: Task, result: TaskResult | InspectorError): void {
     if (result instanceof InspectorError) {
       if (name === 'snapshot') this.snapshotFailure = result;
+      if (name === 'snapshot') this.taskFailure = { error: result };
       // Without a shipper, it is the first snapshot that shows a mistake in the command.
       if (name === 'snapshot' && this.isSnapshotsOnly && !this.hasWorked && this.storedAt === null && isMistake(result))
         throw result;

@@ -2,6 +2,7 @@
 import { InspectorError } from '../../../errors.ts';
 import type { HostData } from '../../../sites/data/shape.ts';
 import { resultOrError } from '../../../live/failures.ts';
+import type { ClusterHealth } from '../../../live/gauges.ts';
 import type { StatusReader } from '../../../live/status-reader.ts';
 import type { BackedUpCluster } from '../source.ts';
 
@@ -19,6 +20,8 @@ export interface WatchedCluster extends BackedUpCluster, Pick<StatusReader, 'ask
   /** Why each of the other hosts could not be used. */
   readonly unusable: readonly InspectorError[];
   readonly token: string | null;
+  /** `failure` says why the members could not be listed. Absent where nobody watches the health. */
+  readonly readHealth?: () => Promise<ClusterHealth & { readonly failure: InspectorError | null }>;
   /** Whether the files on this machine now hold other credentials than this connection uses. */
   hasNewCredentials(): boolean;
   close(): Promise<void>;

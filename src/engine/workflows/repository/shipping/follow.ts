@@ -55,6 +55,8 @@ export class Follower {
   failures = 0;
   /** Why it has not worked yet, or null once it has. */
   startFailure: InspectorError | null = null;
+  /** Why the last round has failed, if it has. Each failure is a new object. */
+  failure: { readonly error: InspectorError } | null = null;
   /** Why no log can be read. It then ships nothing, and leaves the lease alone. */
   obstacle: string | null = null;
   /** When the next round is due, by the monotonic clock. */
@@ -146,7 +148,7 @@ export class Follower {
     }
     try {
       yield* this.connectAndShip();
-      this.trouble = null;
+      this.trouble = this.failure = null;
       const provenAt = this.shipper.history?.complete?.at ?? -Infinity;
       if (this.reported === null || provenAt < this.reported.at || this.isOlderThan(provenAt, STALL_MS)) return;
       this.failedSnapshots = 0;
@@ -328,11 +330,13 @@ export class Follower {
     if (isLeaseHeld(error)) {
       if (this.options.isStandby !== true) throw error;
       this.noteWork();
+      this.failure = null;
       return { event: 'standby', message: error.reason, hint: '' };
     }
     if (!this.hasWorked && isMistake(error)) throw error;
     if (!this.hasWorked) this.startFailure = error;
     this.failures++;
+    this.failure = { error };
     return { event: 'problem', message: error.message, hint: error.hint };
   }
 
