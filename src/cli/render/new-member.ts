@@ -79,14 +79,12 @@ export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutco
   const { server, leaving, oldBytes, blockedOn, blocks, forecast } = change;
   const { host, product, service, data } = server;
   if (outcome !== null) {
-    const { keptIn, changedFiles, unblockedOn } = outcome;
+    const { keptIn, changedFiles, unblockedOn, bootNote } = outcome;
     const done = [
       ...(keptIn === null ? [] : [`Its earlier data is kept in ${keptIn}.`]),
       ...(unblockedOn.length === 0 ? [] : [`Its block as an old voter was lifted on ${showList(unblockedOn)}.`]),
       ...changedFiles.map((file) => `${file} was changed, and the host keeps a copy.`),
-      ...(server.disabledUnit === undefined
-        ? []
-        : [`${server.disabledUnit} is not enabled, so it does not start after a reboot.`]),
+      ...(bootNote === null ? [] : [`${bootNote}.`]),
     ];
     return yield* manualLines(`On ${host.name}:`, done, style);
   }
@@ -99,6 +97,7 @@ export function* hostChangeLines(change: MemberChangeOnHosts, outcome: HostOutco
       ({ file, settings }) => `Change the settings in ${file} (${settings.join(', ')}), and keep a copy.`,
     ),
     `Start ${product.title}, and wait until ${change.member.name} is a healthy voter.`,
+    server.disabledUnit !== undefined && `Enable ${server.disabledUnit}, so that it starts after a reboot.`,
   ].filter((step) => step !== false);
   yield* manualLines(`On ${host.name}, this command will:`, steps, style);
   if (leaving !== null)

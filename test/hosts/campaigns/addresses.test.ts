@@ -68,7 +68,7 @@ for (const product of ['etcd', 'consul', 'nomad', 'vault', 'native'] as const)
       await Promise.all(bed().members.map((n) => bed().stopService(n)));
       for (const n of bed().members) await moveDisk(bed(), n, n + 3);
       const { preview, result } = await recoverOn(bed(), spares, keys);
-      assert.match(result.events.find(({ step }) => step === 'start')?.detail ?? '', /\.service is not enabled/);
+      assert.match(result.events.find(({ step }) => step === 'start')?.detail ?? '', /\.service was enabled/);
       assert.match(preview.summary, /addresses that have changed/);
       assert.deepEqual([preview.loss.verdict, preview.oldVoters], ['none', null]);
     });

@@ -86,16 +86,15 @@ describe('recover run with a spare host under systemd', function () {
   this.timeout(600_000);
   const bed = useBed({ product: 'etcd', spares: 1, electionMs: 500 });
 
-  it('lets it take the place of one that is gone, and says that its unit is not enabled', async () => {
+  it('lets it take the place of one that is gone, and enables its unit', async () => {
     const [keys, hosts] = [await writeKeys(bed(), 'before', 3), [2, 3, 4]];
     await bed().powerOff(1);
     const result = await previewAndExecute(bed(), 'replace', [], hosts);
     await assertFullStrength(bed(), result, keys, hosts);
-    assert.match(result.data.events.find(({ step }) => step === 'join')?.detail ?? '', /etcd\.service is not enabled/);
+    assert.match(result.data.events.find(({ step }) => step === 'join')?.detail ?? '', /etcd\.service was enabled/);
     // etcd may hang in a graceful stop while it has unsent data for a host that lost its power.
     await Promise.all(hosts.map((n) => bed().powerOff(n)));
     await Promise.all(hosts.map((n) => bed().powerOn(n)));
-    await bed().startService(4);
     await bed().waitHealthy(hosts);
     assert.deepEqual(await bed().readAll(4), keys);
   });

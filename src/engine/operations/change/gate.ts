@@ -19,7 +19,7 @@ import type { Forecast } from '../../model/forecast.ts';
 import type { MembershipChange } from '../../model/raft.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
-import type { Service } from '../../sites/services/service.ts';
+import type { Autostart, Service } from '../../sites/services/service.ts';
 import { startWatch, withoutPause } from '../../system/heartbeat.ts';
 import { settleAll } from '../../system/parallel.ts';
 import { type Clock, REAL_CLOCK, retry, type WaitOptions } from '../../system/wait.ts';
@@ -147,6 +147,11 @@ export class Gate {
     if (found?.obstacles?.[0] !== undefined) throw found.obstacles[0];
     await this.keeper.confirmLock(false);
     await service.start();
+  }
+
+  async enable(name: string, autostart: Autostart): Promise<void> {
+    await this.begin(`enable the unit of ${name}`);
+    await autostart.enable();
   }
 
   /**

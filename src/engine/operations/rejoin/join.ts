@@ -41,6 +41,8 @@ export interface JoinOptions extends StartOptions {
   readonly changeId: string;
   /** Called while the cluster refuses the new member, which it may do because another member is down. */
   readonly makeRoom?: (() => Promise<void>) | undefined;
+  /** Called once the server serves, and before this tool gives it a vote. */
+  readonly onServing?: () => Promise<void>;
   /** The id and name of the new member, if they should not come from its settings. */
   readonly wanted?: JoinedCluster['wanted'];
 }
@@ -314,6 +316,7 @@ class Join {
           : async () =>
               introduce(installedServer(server), await access.connection([server]), await this.describeCluster()),
     });
+    await options.onServing?.();
     // A server may choose its id at its first start.
     if (memberId === null && this.identity.id === null)
       this.identity = await this.rules.identity(installedServer(server));

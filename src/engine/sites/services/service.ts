@@ -36,6 +36,8 @@ export interface Service {
   forecast?(purpose?: 'upgrade'): Promise<Forecast>;
   /** Absent if nothing is known that keeps a stopped server down for good. */
   readonly retirement?: Retirement;
+  /** Absent unless the tool can make the server start at boot. */
+  readonly autostart?: Autostart;
   /** The other services that were stopped with the server, and wait for its start. */
   listStopped?(): Promise<string[]>;
   /**
@@ -55,6 +57,14 @@ export interface Retirement {
   apply(): Promise<string | null>;
 }
 
+/** Whether a server starts when its machine boots. Neither change starts or stops it. */
+export interface Autostart {
+  /** `other` cannot be changed, or not be changed back, such as a unit without an [Install] section. */
+  read(): Promise<'enabled' | 'disabled' | 'other'>;
+  enable(): Promise<void>;
+  disable(): Promise<void>;
+}
+
 /** Returns a service that does what `service` does, apart from `changes`. */
 export function extendService(service: Service, changes: Partial<Service>): Service {
   return {
@@ -63,6 +73,7 @@ export function extendService(service: Service, changes: Partial<Service>): Serv
     isRunning: () => service.isRunning(),
     ...(service.identify && { identify: service.identify.bind(service) }),
     ...(service.retirement && { retirement: service.retirement }),
+    ...(service.autostart && { autostart: service.autostart }),
     stop: (onKill) => service.stop(onKill),
     kill: () => service.kill(),
     start: (onNotice) => service.start(onNotice),

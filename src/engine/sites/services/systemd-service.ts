@@ -20,6 +20,13 @@ const SHOW =
 
 const STOP = 'systemctl stop --no-block -- "$1"';
 
+/** Unlike `systemctl show`, this reads the links again. It fails for a unit that is not enabled. */
+const IS_ENABLED = 'systemctl is-enabled -- "$1" || :';
+
+/** The link has to outlast a power cut too. */
+const SWITCH =
+  'systemctl --quiet "$2" -- "$1" && { sync /etc/systemd/system /etc/systemd/system/*.wants 2>/dev/null || :; }';
+
 const LOG = 'journalctl --no-pager --quiet --all -o cat -n "$2" ${3:+"--since=@$3"} -u "$1"';
 
 /** The cluster may be down until the stop is noticed, and asking systemd costs little. */
@@ -107,6 +114,14 @@ export function systemdService(host: Host, unit: string, findProcesses: FindProc
       const script = shellScript('sites/shell/unit-startable.sh');
       const block = findBlock(host, unit, await runTask(host, `ask systemd about ${unit}`, script, [unit]));
       return { ...CLEAR_FORECAST, obstacles: block === null ? [] : [block] };
+    },
+    autostart: {
+      async read() {
+        const state = (await runTask(host, `ask systemd about ${unit}`, IS_ENABLED, [unit])).trim();
+        return state === 'enabled' || state === 'disabled' ? state : 'other';
+      },
+      enable: async () => void (await runTask(host, `enable ${unit}`, SWITCH, [unit, 'enable'])),
+      disable: async () => void (await runTask(host, `disable ${unit}`, SWITCH, [unit, 'disable'])),
     },
     readEnd: async () => (await readUnit()).end,
     readLog: (lines) => readUnitLog(host, unit, lines),

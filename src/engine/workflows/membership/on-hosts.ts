@@ -20,6 +20,7 @@ import { REAL_CLOCK } from '../../system/wait.ts';
 import type { ClusterAccess } from '../../sites/servers/access.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { Rejoin, type RejoinOutcome } from '../../operations/rejoin/rejoin.ts';
+import { enableAtBoot } from '../../operations/restart/autostart.ts';
 import type { StartOptions } from '../../operations/restart/start-server.ts';
 import { identifyServers, type SeenHost } from '../../operations/observe/probes.ts';
 import { answersWithoutCase } from '../../operations/install/read-disk.ts';
@@ -253,7 +254,10 @@ export interface HostRunOptions extends Omit<StartOptions, 'access'>, BlockOptio
 }
 
 /** What a run has left on the host of the new member. */
-export type HostOutcome = RejoinOutcome;
+export interface HostOutcome extends RejoinOutcome {
+  /** See `enableAtBoot`. */
+  readonly bootNote: string | null;
+}
 
 /**
  * Runs the steps of a plan while the caller holds the lock. The first step that concerns the new member does all of them, from
@@ -268,12 +272,14 @@ export async function runOnHosts(
   const { server, leaving, member } = change;
   await refuseOutdatedPlan(cluster, plan);
   const changeId = newChangeId();
+  let bootNote: string | null = null;
   const rejoin = new Rejoin({ server, address: member.address }, change.isUnderWay ? 'set-aside' : 'running', {
     ...options,
     access: change.access,
     members: change.members,
     changeId,
     wanted: { id: member.id, name: member.name },
+    onServing: async () => void (bootNote = await enableAtBoot(server, options.gate)),
   });
   const given = new Map<string, string>();
 
@@ -301,7 +307,7 @@ export async function runOnHosts(
   );
   const touched = failure === null ? [] : [server, leaving ?? []].flat();
   const warnings = (await Promise.all(touched.map(findStopped))).flat();
-  return { steps, failure, given, warnings, outcome: rejoin.outcome };
+  return { steps, failure, given, warnings, outcome: { ...rejoin.outcome, bootNote } };
 }
 
 /** Another operator may have replaced the member since the plan was made. Its successor must not be set aside. */

@@ -7,6 +7,7 @@ import { findServer } from '../../../sites/platforms.ts';
 import type { HostServer, ServerHints } from '../../../sites/servers/find-server.ts';
 import { knownDataDir } from '../../../sites/servers/find/only-asked.ts';
 import { commandOn } from '../../../sites/transports.ts';
+import { checkAutostart } from './autostart-check.ts';
 import { type CheckOptions, type HostReport, runChecks } from './checks.ts';
 import { runContainerChecks } from './container-checks.ts';
 import type { SearchPlaces, ServerSelector } from './find-local-member.ts';
@@ -88,7 +89,8 @@ export async function examineFound(
     const facts = await gatherFacts(subject, options);
     const report = await runChecks(facts, options);
     const place = facts.kind !== null && facts.data !== 'empty' ? `${host.target}:${report.dataDir}` : null;
-    const checks = report.checks.map((check) => fixOn(host, check));
+    const atBoot = found instanceof InspectorError ? [] : await checkAutostart(found, facts.server);
+    const checks = [...report.checks, ...atBoot].map((check) => fixOn(host, check));
     const fork = found instanceof InspectorError ? undefined : found.fork;
     return { report: { ...report, fork, host: host.name, place, fault: null, checks }, facts };
   } catch (error) {

@@ -109,7 +109,7 @@ async function startMembers(steps: Steps, { hosts, health }: Course): Promise<vo
   const start = ({ host }: HostCourse): Promise<void> =>
     steps.take('start', host, async () => {
       await startServers([host.server], { ...steps.startOptions, ...(isAdrift(host) && { timeoutMs: SETTLE_MS }) });
-      return withBootNote('on its own data', host.server);
+      return withBootNote('on its own data', await steps.enableAtBoot(host));
     });
   const starters = hosts.filter(({ action }) => action === 'start');
   const first = starters.filter(({ startsLast }) => startsLast !== true).map(start);
@@ -181,7 +181,9 @@ async function addHost(steps: Steps, host: SurveyedHost, members: readonly Surve
   const joiner = { server: host.server, address: host.identity.address };
   const { overrides } = steps.options;
   const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom, overrides };
-  const rejoin = new Rejoin(joiner, isSetAside ? 'set-aside' : 'stopped', options);
+  let bootNote: string | null = null;
+  const onServing = async (): Promise<void> => void (bootNote = await steps.enableAtBoot(host));
+  const rejoin = new Rejoin(joiner, isSetAside ? 'set-aside' : 'stopped', { ...options, onServing });
 
   if (!isSetAside) await setAside(steps, host, rejoin);
   await makeRoom();
@@ -193,7 +195,7 @@ async function addHost(steps: Steps, host: SurveyedHost, members: readonly Surve
       if (!(error instanceof HostError)) journal.noteFailure({ event: 'join-failed', host: host.name });
       throw error;
     });
-    return describeJoin(host, memberId, rejoin.outcome);
+    return withBootNote(describeJoin(memberId, rejoin.outcome), bootNote);
   });
   journal.note({ event: 'joined', host: host.name });
 }
@@ -222,19 +224,17 @@ async function isLeftHalfSwapped({ server }: SurveyedHost): Promise<boolean> {
   return unfinishedJournal(listing) !== undefined && findInterruptedSetAside(listing) === undefined;
 }
 
-function describeJoin({ server }: SurveyedHost, memberId: string, outcome: RejoinOutcome): string {
+function describeJoin(memberId: string, outcome: RejoinOutcome): string {
   const { unblockedOn, changedFiles } = outcome;
   const parts = [`voter ${memberId}`];
   if (unblockedOn.length > 0) parts.push(`its block was lifted on ${showList(unblockedOn)}`);
   if (changedFiles.length > 0) parts.push(`changed ${showList(changedFiles)}`);
-  return withBootNote(parts.join('; '), server);
+  return parts.join('; ');
 }
 
-/** Adds to the result of a step that has started a server whether that server would stay down after a reboot. */
-export function withBootNote(detail: string, { disabledUnit }: SurveyedHost['server']): string {
-  return disabledUnit === undefined
-    ? detail
-    : `${detail}; ${disabledUnit} is not enabled, so it does not start after a reboot`;
+/** Adds to the result of a step that has started a server what happens to that server at a reboot. */
+export function withBootNote(detail: string, note: string | null): string {
+  return note === null ? detail : `${detail}; ${note}`;
 }
 
 /** A join without a way to the members would wait for ten minutes, and leave a member half added. */

@@ -76,6 +76,8 @@ export type JournalEntry =
   | { readonly event: 'checked'; readonly step: 'rehearse' | 'verify'; readonly checks: readonly CheckLine[] }
   /** Where the earlier data of a host is, after it was copied or set aside. */
   | { readonly event: 'kept'; readonly host: string; readonly place: string }
+  /** The unit of this host was disabled, and is being enabled. */
+  | { readonly event: 'enabling'; readonly host: string }
   | ({ readonly event: 'change' } & HostChange)
   | { readonly event: 'rebuilt' | 'starting' | 'serving' | 'verified' | 'undone' | 'done' }
   /** `found` lists the changes of any command that were in effect on the hosts at that moment. */

@@ -136,7 +136,7 @@ async function start(steps: Steps, source: SurveyedHost, { rebuild, plan }: NewD
   try {
     await steps.take('start', source, async () => {
       await startServers([source.server], steps.startOptions);
-      return withBootNote('a cluster of one', source.server);
+      return withBootNote('a cluster of one', await steps.enableAtBoot(source));
     });
   } catch (error) {
     throw await takeBackStart(steps, source, { changeId: rebuild.changeId, plan }, error);

@@ -3,6 +3,7 @@ import type { Gate, Pass, Permit, StartChecks } from '../../../operations/change
 import { settleAll } from '../../../system/parallel.ts';
 import type { RunEvent, RunStep } from '../../../model/run-report.ts';
 import { timeStep } from '../../../system/time-step.ts';
+import { enableAtBoot } from '../../../operations/restart/autostart.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
@@ -102,6 +103,12 @@ export class Steps {
       this.stopped.add(host);
       return detail;
     });
+  }
+
+  /** A drill leaves its hosts as they were, so it enables nothing. See `enableAtBoot`. */
+  async enableAtBoot({ name, server }: SurveyedHost): Promise<string | null> {
+    if (this.options.within !== undefined) return null;
+    return enableAtBoot(server, this.gate, () => this.journal.note({ event: 'enabling', host: name }));
   }
 
   /** Records the moment at which the cluster was first seen to serve. */

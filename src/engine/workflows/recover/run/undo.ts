@@ -185,6 +185,9 @@ async function putBack(
   // The record of a later run stays, because that may have to be continued or undone.
   const isSuperseded = records.found.recovery?.replaces.includes(runIdOf(journal.recorded) ?? '') === true;
   const record = isSuperseded ? null : change.record(records, describeRun(journal));
+  // This comes first, because a spare that boots without its data would found a cluster of its own.
+  const enabled = journal.all('enabling', journal.recorded).map(({ host }) => host);
+  await settleAll(servers.filter(({ host }) => enabled.includes(host.name)).map(disableAgain));
   // Old and new members must never meet, so all are stopped before any data goes back.
   await settleAll(passes.map((pass) => pass.stop()));
   const undone = await settleAll(
@@ -208,6 +211,10 @@ async function putBack(
   await record?.end(false, true);
   await keepReport(incidentReport(journal, 'undone', null));
   return undone.map((row, at) => ({ ...row, isStarted: started[at] === true }));
+}
+
+async function disableAgain({ service: { autostart } }: HostServer): Promise<void> {
+  if ((await autostart?.read()) === 'enabled') await autostart?.disable();
 }
 
 /** Returns where the data of the rebuilt cluster is now. */
