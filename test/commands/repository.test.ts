@@ -198,4 +198,64 @@ describe('a backup repository', () => {
     ];
     assertFiring(series, firing, '2h');
   });
+
+  it('raises an alert for a voter that stays down and a lost margin, and not for a slow rolling restart', function () {
+    skipWithout(this, programMissing('promtool', '--version'));
+    const cluster = (repository: string, voters: string, margin: string, ...members: string[]) => ({
+      [`raft_inspector_voters{repository="${repository}"}`]: voters,
+      [`raft_inspector_failures_tolerated{repository="${repository}"}`]: margin,
+      ...Object.fromEntries(
+        members.map((up, n) => [`raft_inspector_member_up{repository="${repository}",role="voter",name="${n}"}`, up]),
+      ),
+    });
+    const series = {
+      'raft_backup_active{repository="one"}': '1x30',
+      ...cluster('one', '1x30', '0x30', '1x30'),
+      // Each member takes three minutes, so there is no margin for nine.
+      ...cluster('rolling', '3x30', '1x19 0x8 1 1', '1x19 0x2 1x7', '1x22 0x2 1x4', '1x25 0x2 1 1'),
+      ...cluster('three', '3x30', '1x19 0x10', '1x19 0x10'),
+      ...cluster('five', '5x30', '2x19 1x10', '1x19 0x10'),
+      ...cluster('cleaned', '3x19 2x10', '1x19 0x10', '1x19 stale'),
+      ...cluster('replaced', '3x19 4 4 3x8', '1x30'),
+    };
+    const firing = [
+      '{alertname="RaftClusterVoterDown",repository="three"}',
+      '{alertname="RaftClusterMarginLost",repository="three"}',
+      '{alertname="RaftClusterVoterDown",repository="five"}',
+      '{alertname="RaftClusterVoterRemoved",repository="cleaned"}',
+      '{alertname="RaftClusterMarginLost",repository="cleaned"}',
+    ];
+    assertFiring(series, firing, '30m');
+  });
+
+  it('raises an alert at the limits of doctor, and for shippers that have never answered', function () {
+    skipWithout(this, programMissing('promtool', '--version'));
+    const limits = (repository: string, days: number, bytes: number) => ({
+      [`raft_inspector_certificate_expiry_timestamp_seconds{repository="${repository}"}`]: `${days * 86_400}x10`,
+      [`raft_inspector_member_database_bytes{repository="${repository}"}`]: `${bytes}x10`,
+      [`raft_inspector_member_database_quota_bytes{repository="${repository}"}`]: '100x10',
+    });
+    const series = {
+      ...limits('well', 31, 69),
+      ...limits('near', 29, 70),
+      'raft_backup_active{repository="well",job="raft-backup",instance="a"}': '1x10',
+      'up{job="raft-backup",instance="a",repository="well"}': '1x10',
+      'up{job="raft-backup",instance="b",repository="closed"}': '0x10',
+      'up{job="raft-backup",instance="c",repository="other program"}': '1x10',
+      'up{job="node",instance="d"}': '0x10',
+      'raft_backup_unit_active{unit="raft-protect@new.service"}': '0x10',
+      'raft_inspector_health_known{repository="blind"}': '0x10',
+      'raft_inspector_health_known{repository="well",instance="a"}': '1x10',
+      'raft_inspector_health_known{repository="well",instance="cut off"}': '0x10',
+    };
+    const firing = [
+      '{alertname="RaftClusterCertificateExpiring",repository="near"}',
+      '{alertname="RaftClusterDatabaseNearQuota",repository="near"}',
+      '{alertname="RaftBackupTargetDown",repository="closed"}',
+      '{alertname="RaftBackupTargetDown",repository="other program"}',
+      '{alertname="RaftBackupUnitDown"}',
+      '{alertname="RaftClusterHealthUnknown",repository="blind"}',
+    ];
+    assertFiring(series, firing, '10m');
+  });
 });

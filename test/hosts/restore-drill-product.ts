@@ -147,6 +147,7 @@ export function describeRestoreDrill(product: Product, depth: 'short' | 'full'):
         assert.deepEqual(await bed.findText(n, MARKER), []);
         assert.equal(await listFiles(n), filesBefore[at]);
         assert.equal(await bed.root(n, 'nft list ruleset'), '');
+        assert.equal((await bed.tryRoot(n, `systemctl is-enabled ${bed.installer.service}`)).stdout, 'disabled\n');
       }
       return record;
     }
