@@ -1,4 +1,4 @@
-# Alerts for `raft-inspector snapshot follow --metrics`. See docs/reference/shipper.md. Scrape at least once a minute.
+# Alerts for `raft-inspector snapshot follow --metrics`. See docs/reference/alerts.md. Scrape at least once a minute.
 groups:
   - name: raft-backup
     rules:

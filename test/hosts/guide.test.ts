@@ -123,9 +123,14 @@ describe('the guide, on three hosts with etcd', function () {
     const keys = (await onLaptop('tar -c .ssh | base64')).stdout;
     await bed().root(1, `mkdir -p ~root && echo '${keys}' | base64 -d | tar -x --no-same-owner -C ~root`);
     const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen/, { shell }))!;
-    const [, settings = ''] = /```ini\n([^`]*)/.exec(readPage(GUIDE.backUp))!;
-    const own = settings.replace('age1...', recipient).replace('s3://', '/mnt/');
-    await bed().root(1, `printf %s '${own}' > /etc/raft-inspector/etcd.env`);
+    const [, profile = '', variables = ''] = /```yaml\n([^`]*)[^]*?```ini\n([^`]*)/.exec(readPage(GUIDE.backUp))!;
+    const own = profile.replace('age1...', recipient).replace('s3://', '/mnt/');
+    await bed().root(
+      1,
+      'mkdir -p ~/.config/raft-inspector; printf %s "$1" > ~/.config/raft-inspector/config.yaml',
+      own,
+    );
+    await bed().root(1, 'printf %s "$1" > /etc/raft-inspector/environment', variables);
     const ask = (): Promise<Result> => shell('raft-inspector doctor --repo /mnt/backups/etcd');
     const isProtected = async (): Promise<boolean> => {
       const { stdout } = await ask();
