@@ -140,7 +140,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
     const address = flags.metrics ?? (unit === null ? undefined : process.env['RAFT_INSPECTOR_METRICS'] || undefined);
     const hasMetrics = address !== undefined || unit?.directory !== undefined;
     checkFlags(flags, args.dir);
-    const options = { ...this.readOptions(flags), watchesHealth: hasMetrics };
+    const options = { ...this.readOptions(flags), watchesHealth: hasMetrics, provesStart: unit?.isAwaited === true };
     const repo = requireRepo(flags);
     const store = new PinnedStore(await openRepository(repo), await KnownPlace.of(repo, options.overrides));
     const typed = command('snapshot follow', [args.dir], {
@@ -161,7 +161,7 @@ With --json, or when the output is a pipe, it prints one line of JSON for each e
       const protector = new Protector(store, link, local ?? new RemoteMembers(), options);
       const metrics = hasMetrics ? await openMetrics(address, unit, protector, flags) : null;
       const ended = new AbortController();
-      if (unit?.isAwaited === true)
+      if (unit !== null && options.provesStart)
         watchStart(protector, unit, ended.signal).catch((error: unknown) => protector.fail(error));
       try {
         for await (const event of protector.run(stopped))

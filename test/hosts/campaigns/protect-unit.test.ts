@@ -93,6 +93,15 @@ describe('the shipped unit, on a backup host beside Consul', function () {
     await assertFails('read-only', /\/usr\/backups/);
   });
 
+  it('fails to start without a log too, although the repository has a recent snapshot', async () => {
+    await host.run('systemctl restart raft-protect@second-dc; systemctl stop raft-protect@second-dc');
+    const directory = '/etc/systemd/system/raft-protect@second-dc.service.d';
+    await host.run(`mkdir ${directory}`);
+    await host.write(`${directory}/read-only.conf`, '[Service]\nReadOnlyPaths=/mnt/backups\n');
+    await host.run('systemctl daemon-reload');
+    await assertFails('second-dc', /EROFS/);
+  });
+
   it('fails to start with a port that another program has', async () => {
     await host.addProfile('port', { ...CLUSTER, metrics: '127.0.0.1:8500' });
     await assertFails('port', /cannot listen on 127\.0\.0\.1:8500/);
@@ -100,7 +109,7 @@ describe('the shipped unit, on a backup host beside Consul', function () {
 
   it('fails to start with the repository of another cluster, and without a profile', async () => {
     await host.addProfile('foreign', { ...CLUSTER, repo: '/mnt/backups/second-dc' });
-    await assertFails('foreign', /another cluster/);
+    await assertFails('foreign', /other-cluster/);
     await assertFails('misspelt', /misspelt/);
   });
 

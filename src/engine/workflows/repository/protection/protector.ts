@@ -49,6 +49,8 @@ export interface ProtectOptions extends FollowOptions {
   readonly logsIn: boolean;
   /** Set if the metrics are served, which show the health of the cluster. */
   readonly watchesHealth?: boolean;
+  /** Without a log, it is then ready only after a snapshot of its own. An earlier one proves no token and no right to write. */
+  readonly provesStart?: boolean;
 }
 
 export type ProtectEvent =
@@ -115,7 +117,11 @@ export class Protector {
   }
 
   get isReady(): boolean {
-    return this.hasWorked && (this.isSnapshotsOnly || this.follower.isReady);
+    return this.hasWorked && (this.isSnapshotsOnly ? !this.owesProof : this.follower.isReady);
+  }
+
+  private get owesProof(): boolean {
+    return this.options.provesStart === true && this.isSnapshotsOnly && this.storedAt === null;
   }
 
   /** What the repository holds for this cluster. Null while that is not known. */
@@ -290,7 +296,7 @@ export class Protector {
 
   /** Returns 0 to make a snapshot due. Beside a shipper, it is the shipper that replaces a damaged one. */
   private async findLastSnapshotMs(): Promise<number> {
-    if (!this.isOwner) return 0;
+    if (!this.isOwner || this.owesProof) return 0;
     const catalog = await this.view.readCatalog();
     const newest = catalog.timelines[0]?.backups.find(({ fromMs }) => !isFuture(fromMs, catalog.nowMs));
     const isDamaged = findWeakness(catalog) !== null || (newest !== undefined && !isUsable(newest));
