@@ -69,10 +69,18 @@ for (const product of ['etcd', 'consul', 'nomad', 'vault'] as const)
       await host.write('/root/solo.crt', made.certificatePem);
       await host.write('/root/solo.key', made.privateKeyPem);
       const endpoint = 'https://127.0.0.1:2379';
-      const flags = `--data-dir /var/tmp/solo --quota-backend-bytes 8000000 --cert-file /root/solo.crt --key-file /root/solo.key --listen-client-urls ${endpoint} --advertise-client-urls ${endpoint} --listen-peer-urls http://127.0.0.1:2380`;
-      const server = host.spawn(['etcd', ...flags.split(' ')]);
-      const put = `head -c 1000000 /dev/zero | tr '\\0' x | etcdctl --endpoints ${endpoint} --cacert /etc/etcd/ca.crt put "$1"`;
-      for (const key of 'abcdef') await waitFor('a write', () => host.run(put, key));
+      const flags = `--data-dir /var/tmp/solo --cert-file /root/solo.crt --key-file /root/solo.key --listen-client-urls ${endpoint} --advertise-client-urls ${endpoint} --listen-peer-urls http://127.0.0.1:2380`;
+      const etcdctl = `etcdctl --endpoints ${endpoint} --cacert /etc/etcd/ca.crt`;
+      const first = host.spawn(['etcd', ...flags.split(' ')]);
+      await waitFor('a write', () => host.run(`head -c 1000000 /dev/zero | tr '\\0' x | ${etcdctl} put key`));
+      await pause(1000);
+      const [{ Status }] = JSON.parse(await host.run(`${etcdctl} endpoint status -w json`));
+      await first.killGroup();
+      const server = host.spawn([
+        'etcd',
+        ...flags.split(' '),
+        `--quota-backend-bytes=${Math.round(Status.dbSize / 0.75)}`,
+      ]);
       await host.protect('solo', { endpoint, cacert: '/etc/etcd/ca.crt' });
       return server;
     }

@@ -18,7 +18,8 @@ describe('a server that the tool has made a member, at a reboot', function () {
 
   /** Previews a command, and types the line with --execute that it prints. */
   async function carryOut(...words: string[]): Promise<{ preview: string; result: string }> {
-    const { stdout: preview } = await bed().cli(words);
+    const previewed = await bed().cli(words);
+    const preview = previewed.stdout + previewed.stderr;
     const [line = assert.fail(preview)] = /raft-inspector .*--execute.*/.exec(preview) ?? [];
     const { code, stdout, stderr } = await bed().laptop(line);
     assert.equal(code, 0, stdout + stderr);
