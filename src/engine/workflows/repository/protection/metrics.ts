@@ -98,7 +98,7 @@ export function defineMetrics(protector: Protector, labels: MetricLabels): () =>
     const all = [registry, describeHealth(protector, labels)];
     return (await Promise.all(all.map((each) => each.getMetricsAsJSON()))).flat().map((metric) => ({
       ...metric,
-      values: metric.values.map((sample) => ({ ...sample, labels: { ...common, ...sample.labels } })),
+      values: metric.values.map((sample) => ({ ...sample, labels: { ...sample.labels, ...common } })),
     }));
   };
 }
