@@ -64,6 +64,8 @@ describe('the shipped unit, on a backup host beside Consul', function () {
     await host.run('systemctl stop raft-protect@prod');
     await shows(/^raft_backup_unit_active\{unit="raft-protect@prod.service"\} 0$/m);
     assert.doesNotMatch(await host.scrape(), /backups\/prod/);
+    // The command of the alert for a target that is down.
+    assert.match((await host.attempt('systemctl status --all "raft-protect@*"')).stdout, /raft-protect@prod\.service/);
     await host.run('systemctl start raft-protect@prod');
     await shows(/^raft_backup_active\{.*backups\/prod.*\} 1$/m);
   });

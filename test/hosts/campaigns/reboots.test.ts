@@ -70,7 +70,7 @@ describe('a server that the tool has made a member, at a reboot', function () {
     assert.deepEqual(await bed().readAll(6), keys);
 
     const words = ['--override', 'data-moved-on', '--execute', '--confirm', data.confirm];
-    const undone = await bed().cli(['recover', 'undo', data.caseDir, ...words]);
+    const undone = await bed().cli(['recover', 'undo', '--case', data.caseDir, ...words]);
     assert.equal(undone.code, 0, undone.stdout + undone.stderr);
     assert.deepEqual(await Promise.all(hosts.map(unitState)), ['enabled', 'disabled', 'disabled']);
   });
