@@ -1,3 +1,4 @@
+import path from 'node:path';
 import { choiceFlag, flagsIn, FORMATS, splitCommas } from '../cli/flags/common.ts';
 import { type Answer, BaseCommand } from '../cli/frame/base-command.ts';
 import { enforceLimits } from '../cli/frame/time-limit.ts';
@@ -67,7 +68,8 @@ Exits 3 if a cluster is degraded, down or unprotected, otherwise 6 if one is unk
 }
 
 async function chooseProfiles(names: readonly string[]): Promise<NamedProfile[]> {
-  const [all, file] = [await readProfiles(process.env), configFile(process.env)];
+  const file = configFile(process.env);
+  const all = await readProfiles(process.env, path.basename(file));
   if (all.length === 0)
     throw new UsageError(
       `status shows the clusters of your profiles, and ${file} has none`,

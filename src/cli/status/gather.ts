@@ -1,13 +1,12 @@
 // Gathers the facts about each profile for `status`. They are filled in as they arrive, so that a late cluster still has a row.
-import path from 'node:path';
-import { InspectorError, UnreachableError, UsageError } from '../../engine/errors.ts';
+import { InspectorError, UnreachableError } from '../../engine/errors.ts';
 import { resultOrError } from '../../engine/live/failures.ts';
 import { parseDuration, showDuration } from '../../engine/model/measure-words.ts';
 import { findChangesAndDrills } from '../../engine/operations/change/connected-cluster.ts';
 import { sleep } from '../../engine/system/wait.ts';
 import type { BackupFacts, StatusFacts } from '../../engine/workflows/doctor/cluster-status.ts';
 import { NoListError } from '../../engine/workflows/doctor/cluster/examine.ts';
-import { configFile, type NamedProfile } from '../../engine/workflows/profiles/profile.ts';
+import type { NamedProfile } from '../../engine/workflows/profiles/profile.ts';
 import { chooseNext, lookAtCluster, TO_EXAMINE } from '../cluster/doctor-look.ts';
 import { type LiveFlagValues, type OpenedCluster, withCluster } from '../cluster/live-command.ts';
 import { namesHosts } from '../cluster/live-flags.ts';
@@ -52,12 +51,8 @@ export async function gatherAll(profiles: readonly NamedProfile[], timeoutMs: nu
 }
 
 function gatherStatus({ name, profile, error }: NamedProfile, limitMs: number, signal: AbortSignal): Gathering {
-  if (profile === null) {
-    // The path would fill the line.
-    const file = configFile(process.env);
-    const failure = new UsageError(error.message.replace(file, path.basename(file)), error.hint);
-    return { facts: { profile: name, product: null, failure, backup: null }, done: Promise.resolve() };
-  }
+  if (profile === null)
+    return { facts: { profile: name, product: null, failure: error, backup: null }, done: Promise.resolve() };
   const late = new UnreachableError(`no answer within ${showDuration(limitMs)}`, 'Give a longer --timeout');
   const { repo, rpo, 'cluster-kind': product = null } = profile;
   const facts: StatusFacts = { profile: name, product, failure: late, backup: repo === undefined ? null : late };

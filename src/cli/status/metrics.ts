@@ -26,7 +26,11 @@ const GAUGES: [name: string, help: string, read: (row: ClusterStatus) => number 
     'Whether a change is running or unfinished.',
     (row) => (row.health === 'unknown' ? null : row.change !== null),
   ],
-  ['certificate_end_timestamp_seconds', 'When the first certificate expires.', (row) => seconds(row.certificateEndsAt)],
+  [
+    'certificate_expiry_timestamp_seconds',
+    'When the first certificate expires.',
+    (row) => seconds(row.certificateEndsAt),
+  ],
 ];
 
 /** `status --format prom`. A row keeps its labels while its cluster does not answer. Unknown values have no sample. */

@@ -43,11 +43,12 @@ export function configFile(env: NodeJS.ProcessEnv): string {
 
 /**
  * Every name in the file, with its profile or its own error. There are none without a file.
+ * @param shownAs The name of the file in errors, where its path is too long.
  * @throws {UsageError} When the file as a whole cannot be read.
  */
-export async function readProfiles(env: NodeJS.ProcessEnv): Promise<NamedProfile[]> {
+export async function readProfiles(env: NodeJS.ProcessEnv, shownAs?: string): Promise<NamedProfile[]> {
   if (!pathExists(configFile(env))) return [];
-  return [...(await openConfig(env))].map(([name, read]) => {
+  return [...(await openConfig(env, shownAs))].map(([name, read]) => {
     try {
       return { name, profile: read(), error: null };
     } catch (error) {
@@ -80,12 +81,12 @@ export function readConfigText(file: string): string {
   }
 }
 
-async function openConfig(env: NodeJS.ProcessEnv): Promise<Map<string, () => Profile>> {
+async function openConfig(env: NodeJS.ProcessEnv, shownAs?: string): Promise<Map<string, () => Profile>> {
   const file = configFile(env);
   const { openYaml } = await import('../../system/read-yaml.ts');
   const open = (text: string): Map<string, () => Profile> => {
     // Quotes are checked for each profile, and not for the whole.
-    const document = openYaml(text, { name: file, hint: PROFILE_HINT, prose: ['profiles'] });
+    const document = openYaml(text, { name: shownAs ?? file, hint: PROFILE_HINT, prose: ['profiles'] });
     const read = (name: string) => withPaths(document.read(PROFILE, ['profiles', name]), path.dirname(file), env);
     return new Map(Object.keys(document.read(ANY_PROFILES).profiles ?? {}).map((name) => [name, () => read(name)]));
   };
