@@ -119,6 +119,11 @@ describe('what recover clean may remove', () => {
     assert.deepEqual([judge(copies, [SAFE]), judge(copies, [{ ...SAFE, stands: false }])], [['remove'], ['withhold']]);
   });
 
+  it('does not let the last run vouch for the copies that an earlier incident has left in the same case', () => {
+    const shared = [item('case', RUN, { holdsData: true, changes: ['20270101T000000Z-0001', RUN] })];
+    assert.deepEqual(judge(shared, [SAFE]), ['withhold']);
+  });
+
   it('lets no override take what is too young, what has an obstacle, or what guards need', () => {
     const found = [
       item('set-aside', 'member-1', { ageMs: 999 }),

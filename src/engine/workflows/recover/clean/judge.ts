@@ -68,8 +68,11 @@ export function findRecordedDoubt(data: Found, history: History): string | null 
   const run = runOf(data, history);
   if (run?.isRewind === true) return 'a rewind has discarded the writes after its point';
   if (run !== undefined && run.loss !== 'none') return `its recovery has a ${run.loss} loss`;
-  if (data.kind === 'case')
-    return run?.stands === true ? null : 'its copies of data were not compared with the cluster';
+  if (data.kind === 'case') {
+    // A case may hold several incidents, and a run vouches only for its own copies.
+    const isVouched = run?.stands === true && data.changes.every((changeId) => isPartOf(changeId, run.id));
+    return isVouched ? null : 'its copies of data were not compared with the cluster';
+  }
   if (data.isDataDir !== true) return 'it is not in a form that can be compared with the cluster';
   // A change of the members and a drill's fault state no loss, so the journal on the host is all their record.
   const needsRun = !data.changes.some((id) => isOfMember(id) || history.drills.includes(id));
