@@ -16,6 +16,7 @@ import { type Found, IS_LINK, NOT_OWN } from '../../../../src/engine/workflows/r
 import { sortLeftovers } from '../../../../src/engine/workflows/recover/clean/on-hosts.ts';
 import {
   findOnThisMachine,
+  listCases,
   removeOnThisMachine,
 } from '../../../../src/engine/workflows/recover/clean/on-this-machine.ts';
 import { findIllness, needsItsData } from '../../../../src/engine/workflows/recover/clean/readiness.ts';
@@ -253,6 +254,27 @@ describe('what recover clean finds in files', () => {
       removeOnThisMachine(own);
       assert.deepEqual(fs.readdirSync(at('case')), ['notes.md']);
     });
+
+  it("leaves a repository and the operator's files in the folders of a case, which may be the working directory", async () => {
+    unpack('0.5.0-e13928fb/run.tgz');
+    const theirs = [
+      'backups/202701-etcd.snap',
+      'backups/snapshots/1.json',
+      'copies/etcd-20270101/db',
+      'evidence/log.json',
+    ];
+    for (const file of theirs) write(`case/${file}`);
+    assert.equal((await findCase(true)).holdsData, false);
+    const { planId } = JSON.parse(fs.readFileSync(at('case/plan.json'), 'utf8'));
+    for (const file of [`backups/${planId.slice(0, 6)}-a/db`, 'copies/a-0123abcd/db', 'copies/a-0123abcd.json'])
+      write(`case/${file}`);
+    const own = await findCase(true);
+    assert.equal(own.holdsData, true);
+    removeOnThisMachine(own);
+    const left = fs.readdirSync(at('case'), { recursive: true, encoding: 'utf8' });
+    assert.deepEqual(left.filter((file) => fs.statSync(at(`case/${file}`)).isFile()).toSorted(), theirs);
+    assert.deepEqual(listCases({ caseDir: at('case'), history: at('none') }), []);
+  });
 
   it('recognises the backup of single steps of 0.1.0, and keeps a case that is unfinished or damaged', async () => {
     unpack('0.1.0-f47823b/apply.tgz');

@@ -3,10 +3,20 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { isRecord, tryParseJson } from '../../../model/is-record.ts';
+import { shortPlanId } from '../../../model/plan.ts';
 import { REMOVALS_FILE } from '../../../operations/change/removals.ts';
-import { caseDirectories, planFiles, planIn } from '../../../operations/install/case/case-files.ts';
+import {
+  CASE_BACKUPS,
+  CASE_COPIES,
+  CASE_EVIDENCE,
+  caseDirectories,
+  planFiles,
+  planIn,
+  readPlanText,
+} from '../../../operations/install/case/case-files.ts';
 import { REAL_WORLD } from '../../../operations/install/world.ts';
 import { lockRunDirectory } from '../../../operations/steps/run-lock.ts';
+import { looksLikeEvidence } from '../../../sites/paths/evidence-file.ts';
 import { readSmallFile, removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
 import { WORK_DIRECTORY } from '../../../system/not-data.ts';
@@ -38,6 +48,8 @@ const DATA =
   /^(?:copies|backups|preview|(?:kept|restored)-\d{8}T.*|raft-inspector-(?:rehearsal|replay|result)-.*|\.raft-inspector-partial-.*)$/;
 const PAPERS =
   /^(?:evidence|report\.html|previewed-without-loss|(?:journal|transcript|run)\.ndjson|(?:run|plan(?:-\d+)?|rehearsal|verification|loss-time|first-loss|members)\.json)$/;
+/** A copy ends with a digest. One that could be a date may be the operator's. */
+const COPY = /-(?!20\d\d[01]\d[0-3]\d)[\da-f]{8}(?:\.json.*|\.new.*|-until-\d{8}T\d{9}Z)?$/;
 const UPGRADE_PLAN = /^([\da-f-]{36})\.yaml$/;
 const DRILL_CASE = /\.case(?:\.start)?$/;
 const MAX_JOURNAL_BYTES = 8 * 1024 ** 2;
@@ -54,20 +66,45 @@ const namesIn = (directory: string): string[] => orElse(() => fs.readdirSync(dir
 const isLink = (file: string): boolean => REAL_FILES.facts(file)?.kind === 'link';
 const isOfTool = (name: string): boolean => [MEMBER_JOURNAL, DATA, PAPERS].some((pattern) => pattern.test(name));
 
+/**
+ * The paths of what the tool has put into a case, relative to it. A case may be the working directory, in which `backups`
+ * may as well be a repository, so the folders with such ordinary names are not taken whole.
+ */
+function listParts(caseDir: string): string[] {
+  const plans = orElse(() => planFiles(caseDir), []).flatMap((file) => {
+    const plan = orElse(() => tryParseJson(readPlanText(file)), undefined);
+    return isRecord(plan) && typeof plan['planId'] === 'string' ? shortPlanId({ planId: plan['planId'] }) : [];
+  });
+  const folders: Readonly<Record<string, (name: string) => boolean>> = {
+    [CASE_BACKUPS]: (name) => plans.some((id) => name.startsWith(`${id}-`)),
+    [CASE_COPIES]: (name) => COPY.test(name),
+    [CASE_EVIDENCE]: (name) => looksLikeEvidence(path.join(caseDir, CASE_EVIDENCE, name)),
+  };
+  return namesIn(caseDir)
+    .filter(isOfTool)
+    .flatMap((name) => {
+      const [isOwn, folder] = [folders[name], path.join(caseDir, name)];
+      if (isOwn === undefined) return name;
+      return isLink(folder) ? [] : namesIn(folder).flatMap((each) => (isOwn(each) ? path.join(name, each) : []));
+    });
+}
+
+const topOf = (part: string): string => part.split(path.sep)[0] ?? part;
+
 /** The cases to look at, as absolute paths. */
 export function listCases({ caseDir, history }: LocalPlaces): string[] {
   const ofDrills = namesIn(history).flatMap((name) => (DRILL_CASE.test(name) ? path.join(history, name) : []));
   const cases = caseDir === undefined ? [...caseDirectories(), ...ofDrills] : [caseDir];
-  return cases.map((directory) => path.resolve(directory)).filter((each) => namesIn(each).some(isOfTool));
+  return cases.map((directory) => path.resolve(directory)).filter((each) => listParts(each).length > 0);
 }
 
 export async function findOnThisMachine(places: LocalPlaces, known: KnownToCluster): Promise<Found[]> {
   const cases = listCases(places).map(async (directory): Promise<Found> => {
     if (isLink(directory)) return { ...describe('case', [directory]), obstacle: IS_LINK };
-    const names = namesIn(directory).filter(isOfTool);
-    const files = names.map((name) => path.join(directory, name));
-    const holdsData = files.some((file) => DATA.test(path.basename(file)) && measure([file]).files > 0);
-    const judged = await judgeCase(directory, names, known).catch((error: unknown) => ({
+    const parts = listParts(directory);
+    const files = parts.map((part) => path.join(directory, part));
+    const holdsData = parts.some((part) => DATA.test(topOf(part)) && measure([path.join(directory, part)]).files > 0);
+    const judged = await judgeCase(directory, parts.map(topOf), known).catch((error: unknown) => ({
       obstacle: `It cannot be read, so it may be unfinished: ${(error as Error).message}.`,
     }));
     return { ...describe('case', files), path: directory, holdsData, ...judged };
@@ -178,14 +215,13 @@ export function removeOnThisMachine({ kind, path: place }: Found): void {
   const rank = (name: string): number =>
     [/^plan/, MEMBER_JOURNAL, /^run\.ndjson$/].findIndex((each) => each.test(name));
   const lock = REAL_WORLD.lock(place);
-  const names = namesIn(place)
-    .filter(isOfTool)
-    .toSorted((a, b) => rank(a) - rank(b));
+  const names = listParts(place).toSorted((a, b) => rank(a) - rank(b));
   try {
     for (const name of names.slice(0, -1)) removeTree(REAL_FILES, path.join(place, name));
   } finally {
     lock.release();
   }
   for (const name of names.slice(-1)) removeTree(REAL_FILES, path.join(place, name));
-  orElse(() => fs.rmdirSync(place), undefined);
+  for (const folder of [CASE_BACKUPS, CASE_COPIES, CASE_EVIDENCE, ''])
+    orElse(() => fs.rmdirSync(path.join(place, folder)), undefined);
 }
