@@ -276,6 +276,19 @@ describe('what recover clean finds in files', () => {
     assert.deepEqual(listCases({ caseDir: at('case'), history: at('none') }), []);
   });
 
+  it('counts the age of data from when it was set aside, although a rename keeps its time', async () => {
+    for (const [file, place] of [
+      ['one', 'd.fenced'],
+      ['two', 'd.ri/set-aside-0123ab'],
+    ] as const) {
+      for (const each of [`${file}/member/db`, 'd/db', 'd.ri/journal.ndjson']) write(each);
+      fs.utimesSync(at(file), 0, 0);
+      fs.renameSync(at(file), at(place));
+    }
+    const ages = (await list('d')).filter(({ kind }) => kind === 'set-aside').map(({ ageMs }) => ageMs < 3_600_000);
+    assert.deepEqual(ages, [true, true]);
+  });
+
   it('recognises the backup of single steps of 0.1.0, and keeps a case that is unfinished or damaged', async () => {
     unpack('0.1.0-f47823b/apply.tgz');
     assert.deepEqual((await list('etcd')).map(({ kind }) => kind).toSorted(), ['journal', 'set-aside']);

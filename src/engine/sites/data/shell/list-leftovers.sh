@@ -14,7 +14,9 @@ describe() {
     size=$(du -skx -- "$2" 2>/dev/null)
     if is_in_use "$2"; then use=used; fi
   fi
-  modified=$(stat -c %Y -- "${3:-$2}") || { exists "$2" && exit 1; return 0; }
+  # These were set aside by a rename, which keeps the time of the last write and sets that of the last change.
+  case $1 in work | fenced) since=%Z ;; *) since=%Y ;; esac
+  modified=$(stat -c "$since" -- "${3:-$2}") || { exists "$2" && exit 1; return 0; }
   printf '%s\0' "$1" "$use" "${size%%"$T"*}" $((now - modified)) "$2"
 }
 
