@@ -66,14 +66,16 @@ The HTML report is a single printable file without scripts.`;
     const format =
       this.globals.json && flags.output === undefined ? 'json' : reportFormat(flags.format, flags.output, FORMATS);
     const findings = (flags.case === undefined ? caseDirectories() : [flags.case]).flatMap(checkRunJournal);
-    const [removedCase, removedData] = [findRemovedCase(flags.case, args.plan), findRemovedData(flags.case)];
+    const run = args.plan === undefined && (await meansRunOnHosts(flags)) ? await openRun(flags) : null;
+    await run?.opened?.close();
+    // The cases in this directory may be those of another cluster than the profile's.
+    const removedCase = run === null ? findRemovedCase(flags.case, args.plan) : null;
     if (removedCase !== null) throw new RemovedError(removedCase);
+    const removedData = run === null ? findRemovedData(flags.case) : (run.removal ?? null);
     const removed = removedData === null ? [] : [describeRemoval(removedData)];
     findings.push(...removed.map((message) => finding('data-removed', 'warn', message)));
     // Stdout may hold the report itself.
     for (const { message } of findings) showWarning(message);
-    const run = args.plan === undefined && (await meansRunOnHosts(flags)) ? await openRun(flags) : null;
-    await run?.opened?.close();
     const { page: read, next } = await this.readPage(args.plan, run?.journal.caseDir ?? flags.case);
     const page = { ...read, provenance: [...read.provenance, ...removed.map((value) => ({ name: 'removed', value }))] };
     const text = renderPage(page, format);

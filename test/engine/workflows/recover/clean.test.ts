@@ -20,7 +20,7 @@ import {
   removeOnThisMachine,
 } from '../../../../src/engine/workflows/recover/clean/on-this-machine.ts';
 import { findIllness, needsItsData } from '../../../../src/engine/workflows/recover/clean/readiness.ts';
-import { ROOT } from '../../../helpers/cli.ts';
+import { ensureBuilt, ROOT, runProcess } from '../../../helpers/cli.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 
 const RUN = '20270109T060052Z-9150';
@@ -287,6 +287,30 @@ describe('what recover clean finds in files', () => {
     }
     const ages = (await list('d')).filter(({ kind }) => kind === 'set-aside').map(({ ageMs }) => ageMs < 3_600_000);
     assert.deepEqual(ages, [true, true]);
+  });
+
+  it("does not answer for the cluster of a profile with the removal of another cluster's case", () => {
+    const env = {
+      XDG_STATE_HOME: at('state'),
+      XDG_CONFIG_HOME: at('config'),
+      PATH: `${at('bin')}:${process.env['PATH']}`,
+    };
+    const removal = { at: new Date().toISOString(), by: 'sre', changes: [], cases: [at('case-a')] };
+    for (const [file, text] of [
+      ['state/raft-inspector/cleaned.json', JSON.stringify({ format: 1, removals: [removal] })],
+      ['config/raft-inspector/config.yaml', 'profiles:\n  b: {host: [b-1]}\n'],
+      ['bin/ssh', '#!/bin/sh\necho "ssh: connect to host b-1 port 22: Connection refused" >&2\nexit 255\n'],
+    ] as const) {
+      write(file);
+      fs.writeFileSync(at(file), text);
+    }
+    fs.chmodSync(at('bin/ssh'), 0o755);
+    ensureBuilt();
+    for (const verb of ['status', 'undo', 'report']) {
+      const say = (...words: string[]) => runProcess(['recover', verb, ...words, '--json'], { env, cwd: root }).stdout;
+      assert.match(say(), /sre removed case-a|"removedBy": ?"sre"/, verb);
+      assert.match(say('--profile', 'b'), /b-1/, verb);
+    }
   });
 
   it('recognises the backup of single steps of 0.1.0, and keeps a case that is unfinished or damaged', async () => {
