@@ -1,7 +1,11 @@
 // Decides which values of a profile a command gets, apart from those that say how to reach the cluster. A key reaches
 // only the commands in which it has the meaning that it has in the profile.
+import fs from 'node:fs';
+import path from 'node:path';
 import { RESTORE_DRILL } from '../../model/drill-names.ts';
 import type { CommandId } from '../../model/command.ts';
+import { findObjectStoreScheme } from '../../model/repository-location.ts';
+import { orElse } from '../../system/or-else.ts';
 import type { Profile } from './profile.ts';
 
 /** A command as it was typed, or as it is going to be suggested. */
@@ -136,8 +140,17 @@ function describeCall({ args, flags }: CommandLine, profile: Profile): Call {
     arg: args.find(isSet),
     has: (...names) => names.some((name) => isSet(flags[name])),
     take: (...keys) => Object.fromEntries(keys.map((key) => [key, profile[key]])),
-    isOwnRepo: !isSet(flags['repo']) || profile.repo === undefined || flags['repo'] === profile.repo,
+    isOwnRepo:
+      !isSet(flags['repo']) ||
+      profile.repo === undefined ||
+      spellOneWay(String(flags['repo'])) === spellOneWay(profile.repo),
   };
+}
+
+/** A final slash or a relative path must not make a prune forget what the profile keeps. */
+function spellOneWay(repo: string): string {
+  if (findObjectStoreScheme(repo) !== null) return repo.split('/').filter(Boolean).join('/');
+  return orElse(() => fs.realpathSync(repo), path.resolve(repo));
 }
 
 function isSet(value: unknown): boolean {

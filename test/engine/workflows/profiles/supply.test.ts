@@ -54,6 +54,19 @@ describe('what a profile supplies', () => {
     assert.equal(keys('snapshot save', { 'no-encryption': true }), 'repo');
   });
 
+  it('is its retention for its own repository, however that is spelled', () => {
+    const added = (repo, own) => keys('snapshot prune', { repo, keep: 1 }, [], { repo: own });
+    const root = temporaryDirectory('raft-inspector-profile-');
+    const [own, link] = [path.join(root, 'backups'), path.join(root, 'link')];
+    fs.mkdirSync(own);
+    fs.symlinkSync(own, link);
+    const ofSpellings = [`${own}/`, path.relative('.', own), link].map((repo) => added(repo, own));
+    fs.rmSync(root, { recursive: true });
+    assert.deepEqual(ofSpellings, ['keep-monthly', 'keep-monthly', 'keep-monthly']);
+    assert.equal(added('s3://b/etcd/', 's3://b/etcd'), 'keep-monthly');
+    assert.deepEqual([added('s3://b/etcd/2', 's3://b/etcd'), added('/b/etcd', 's3://b/etcd')], ['', '']);
+  });
+
   it('is a check only where that runs on a copy', () => {
     for (const id of ['upgrade run', 'upgrade plan', 'recover verify', 'runbook render']) assert.equal(keys(id), '');
     assert.equal(keys('snapshot rehearse'), 'check identity repo unseal-command');
