@@ -159,6 +159,11 @@ describe('recover clean after the changes of a quarter', function () {
   });
 
   it('lets undo, status and report say that the data was removed, and change nothing', async () => {
+    const config = '.config/raft-inspector';
+    await type(
+      `mkdir -p ${config} && echo 'profiles: {prod: {host: [etcd-1, etcd-2, etcd-3]}}' >${config}/config.yaml`,
+    );
+    assert.equal((await type('raft-inspector recover clean --profile prod --execute')).code, 0);
     const [files, hosts] = [await listOthers(), bed.hostFlags().join(' ')];
     const undo = 'raft-inspector recover undo --override data-moved-on --execute --confirm etcd-1';
     const colleague = 'cd colleague && XDG_STATE_HOME=/nowhere';
@@ -170,6 +175,11 @@ describe('recover clean after the changes of a quarter', function () {
       [`raft-inspector recover status ${hosts}`, 0],
       [`${colleague} raft-inspector recover status ${hosts}`, 0],
       ['raft-inspector recover report', 4],
+      [`${undo} --profile prod`, 4],
+      [`${colleague} ${undo} --profile prod`, 4],
+      ['raft-inspector recover status --profile prod', 0],
+      ['raft-inspector recover report --profile prod', 4],
+      [`${colleague} raft-inspector recover report --profile prod >/dev/null`, 0],
       ['cd colleague && raft-inspector recover report >/dev/null', 0],
     ] as const) {
       const result = await type(line);
