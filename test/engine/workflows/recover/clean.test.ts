@@ -16,10 +16,11 @@ import { type Found, IS_LINK, NOT_OWN } from '../../../../src/engine/workflows/r
 import { sortLeftovers } from '../../../../src/engine/workflows/recover/clean/on-hosts.ts';
 import {
   findOnThisMachine,
+  listCases,
   removeOnThisMachine,
 } from '../../../../src/engine/workflows/recover/clean/on-this-machine.ts';
 import { findIllness, needsItsData } from '../../../../src/engine/workflows/recover/clean/readiness.ts';
-import { ROOT } from '../../../helpers/cli.ts';
+import { ensureBuilt, ROOT, runProcess } from '../../../helpers/cli.ts';
 import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 
 const RUN = '20270109T060052Z-9150';
@@ -117,6 +118,11 @@ describe('what recover clean may remove', () => {
     assert.deepEqual(judge([item('set-aside', 'member-1')], [], CONTAINED, { hasJournal: () => false }), ['withhold']);
     const copies = [item('case', RUN, { holdsData: true })];
     assert.deepEqual([judge(copies, [SAFE]), judge(copies, [{ ...SAFE, stands: false }])], [['remove'], ['withhold']]);
+  });
+
+  it('does not let the last run vouch for the copies that an earlier incident has left in the same case', () => {
+    const shared = [item('case', RUN, { holdsData: true, changes: ['20270101T000000Z-0001', RUN] })];
+    assert.deepEqual(judge(shared, [SAFE]), ['withhold']);
   });
 
   it('lets no override take what is too young, what has an obstacle, or what guards need', () => {
@@ -248,6 +254,64 @@ describe('what recover clean finds in files', () => {
       removeOnThisMachine(own);
       assert.deepEqual(fs.readdirSync(at('case')), ['notes.md']);
     });
+
+  it("leaves a repository and the operator's files in the folders of a case, which may be the working directory", async () => {
+    unpack('0.5.0-e13928fb/run.tgz');
+    const theirs = [
+      'backups/202701-etcd.snap',
+      'backups/snapshots/1.json',
+      'copies/etcd-20270101/db',
+      'evidence/log.json',
+    ];
+    for (const file of theirs) write(`case/${file}`);
+    assert.equal((await findCase(true)).holdsData, false);
+    const { planId } = JSON.parse(fs.readFileSync(at('case/plan.json'), 'utf8'));
+    for (const file of [`backups/${planId.slice(0, 6)}-a/db`, 'copies/a-0123abcd/db', 'copies/a-0123abcd.json'])
+      write(`case/${file}`);
+    const own = await findCase(true);
+    assert.equal(own.holdsData, true);
+    removeOnThisMachine(own);
+    const left = fs.readdirSync(at('case'), { recursive: true, encoding: 'utf8' });
+    assert.deepEqual(left.filter((file) => fs.statSync(at(`case/${file}`)).isFile()).toSorted(), theirs);
+    assert.deepEqual(listCases({ caseDir: at('case'), history: at('none') }), []);
+  });
+
+  it('counts the age of data from when it was set aside, although a rename keeps its time', async () => {
+    for (const [file, place] of [
+      ['one', 'd.fenced'],
+      ['two', 'd.ri/set-aside-0123ab'],
+    ] as const) {
+      for (const each of [`${file}/member/db`, 'd/db', 'd.ri/journal.ndjson']) write(each);
+      fs.utimesSync(at(file), 0, 0);
+      fs.renameSync(at(file), at(place));
+    }
+    const ages = (await list('d')).filter(({ kind }) => kind === 'set-aside').map(({ ageMs }) => ageMs < 3_600_000);
+    assert.deepEqual(ages, [true, true]);
+  });
+
+  it("does not answer for the cluster of a profile with the removal of another cluster's case", () => {
+    const env = {
+      XDG_STATE_HOME: at('state'),
+      XDG_CONFIG_HOME: at('config'),
+      PATH: `${at('bin')}:${process.env['PATH']}`,
+    };
+    const removal = { at: new Date().toISOString(), by: 'sre', changes: [], cases: [at('case-a')] };
+    for (const [file, text] of [
+      ['state/raft-inspector/cleaned.json', JSON.stringify({ format: 1, removals: [removal] })],
+      ['config/raft-inspector/config.yaml', 'profiles:\n  b: {host: [b-1]}\n'],
+      ['bin/ssh', '#!/bin/sh\necho "ssh: connect to host b-1 port 22: Connection refused" >&2\nexit 255\n'],
+    ] as const) {
+      write(file);
+      fs.writeFileSync(at(file), text);
+    }
+    fs.chmodSync(at('bin/ssh'), 0o755);
+    ensureBuilt();
+    for (const verb of ['status', 'undo', 'report']) {
+      const say = (...words: string[]) => runProcess(['recover', verb, ...words, '--json'], { env, cwd: root }).stdout;
+      assert.match(say(), /sre removed case-a|"removedBy": ?"sre"/, verb);
+      assert.match(say('--profile', 'b'), /b-1/, verb);
+    }
+  });
 
   it('recognises the backup of single steps of 0.1.0, and keeps a case that is unfinished or damaged', async () => {
     unpack('0.1.0-f47823b/apply.tgz');
