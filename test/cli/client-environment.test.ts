@@ -2,7 +2,12 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { clientEnvironment } from '../../src/cli/cluster/client-environment.ts';
-import { buildConnection, type LiveFlagValues, operatorCredentials, withProfile } from '../../src/cli/cluster/live-flags.ts';
+import {
+  buildConnection,
+  type LiveFlagValues,
+  operatorCredentials,
+  withProfile,
+} from '../../src/cli/cluster/live-flags.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe("the variables of the products' own clients", () => {
@@ -33,12 +38,20 @@ describe("the variables of the products' own clients", () => {
 
   it("come after a profile's token, with hosts as with endpoints", () => {
     const profile = { 'token-file': write('of-profile', 'of-profile') };
-    const env = { NOMAD_TOKEN: 'other', CONSUL_HTTP_TOKEN: 'other', VAULT_TOKEN: 'other', RAFT_INSPECTOR_TOKEN: 'other' };
+    const env = {
+      NOMAD_TOKEN: 'other',
+      CONSUL_HTTP_TOKEN: 'other',
+      VAULT_TOKEN: 'other',
+      RAFT_INSPECTOR_TOKEN: 'other',
+    };
     for (const name of ['consul', 'nomad', 'vault']) {
       assert.equal(connect(name, env, withProfile({}, { ...profile, 'cluster-kind': name })).token, 'of-profile');
       assert.equal(operatorCredentials({}, profile, env)({ name }).token, 'of-profile');
       assert.equal(operatorCredentials({}, {}, env)({ name }).token, 'other');
-      assert.equal(operatorCredentials({ 'token-file': write('typed', 'typed') }, profile, env)({ name }).token, 'typed');
+      assert.equal(
+        operatorCredentials({ 'token-file': write('typed', 'typed') }, profile, env)({ name }).token,
+        'typed',
+      );
     }
     assert.equal(operatorCredentials({}, profile, env)({ name: 'native' }).currentToken(), 'of-profile');
   });

@@ -23,7 +23,7 @@ interface Call {
   readonly arg: unknown;
   readonly has: (...flags: string[]) => boolean;
   readonly take: (...keys: (keyof Profile)[]) => Draft;
-  /** False if --repo names another repository than the profile does. That one is neither pruned nor left unencrypted. */
+  /** False if --repo may name another repository than that of the profile. That one is neither pruned nor left unencrypted. */
   readonly isOwnRepo: boolean;
 }
 
@@ -142,8 +142,9 @@ function describeCall({ args, flags }: CommandLine, profile: Profile): Call {
     take: (...keys) => Object.fromEntries(keys.map((key) => [key, profile[key]])),
     isOwnRepo:
       !isSet(flags['repo']) ||
-      profile.repo === undefined ||
-      spellOneWay(String(flags['repo'])) === spellOneWay(profile.repo),
+      (profile.repo === undefined
+        ? isSet(flags['profile'])
+        : spellOneWay(String(flags['repo'])) === spellOneWay(profile.repo)),
   };
 }
 

@@ -54,6 +54,11 @@ describe('what a profile supplies', () => {
     assert.equal(keys('snapshot save', { 'no-encryption': true }), 'repo');
   });
 
+  it('is no retention for a typed repository if it names none, and only the environment names it', () => {
+    const added = (flags) => supply({ id: 'snapshot follow', args: [], flags: { repo: '/b', ...flags } }, { keep: 1 });
+    assert.deepEqual([added({}), added({ profile: 'a' })], [{}, { keep: 1 }]);
+  });
+
   it('is its retention for its own repository, however that is spelled', () => {
     const added = (repo, own) => keys('snapshot prune', { repo, keep: 1 }, [], { repo: own });
     const root = temporaryDirectory('raft-inspector-profile-');
