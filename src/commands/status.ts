@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { choiceFlag, flagsIn, FORMATS, splitCommas } from '../cli/flags/common.ts';
+import { choiceFlag, FORMATS, splitCommas, textsFlag } from '../cli/flags/common.ts';
 import { type Answer, BaseCommand } from '../cli/frame/base-command.ts';
 import { enforceLimits } from '../cli/frame/time-limit.ts';
 import { gatherAll } from '../cli/status/gather.ts';
@@ -28,7 +28,7 @@ Exits 3 if a cluster is degraded, down or unprotected, otherwise 6 if one is unk
   static override examples = ['', '--profile vault --profile nomad', '--format prom'];
   static override commonFlags = ['profile', 'format', 'timeout'];
   static override flags = {
-    profile: flagsIn('CLUSTER').texts('<name>', 'Clusters from your configuration file (default: all)'),
+    profile: textsFlag('<name>', 'Clusters from your configuration file (default: all)'),
     format: choiceFlag([...FORMATS, 'prom'], 'Output format (default table); prom is the Prometheus text format'),
   };
 

@@ -14,7 +14,8 @@ import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 /** What is typed, and the first command that is suggested. */
 const GUESSES: readonly (readonly [string, string])[] = [
   ['status', 'doctor'],
-  ['stauts', 'doctor'],
+  ['status --host a,b', 'doctor --host a,b'],
+  ['stauts', 'status'],
   ['show status --host a', 'doctor --host a'],
   ['backup', 'snapshot save --output <file>'],
   ['take a backup s3://b/x --host a', 'snapshot save --host a --repo s3://b/x'],

@@ -53,7 +53,9 @@ export function pageOf(id: string, all: readonly Described[]): Page {
 export function groupsOf(topic: string, all: readonly Described[]): { title: string; members: Described[] }[] {
   return Object.entries(TOPICS[topic]?.groups ?? {}).map(([title, verbs]) => ({
     title,
-    members: verbs.split(' ').flatMap((verb) => all.filter(({ id }) => id === `${topic}:${verb}` || id === verb)),
+    members: verbs
+      .split(' ')
+      .flatMap((verb) => all.find(({ id }) => id === `${topic}:${verb}`) ?? all.filter(({ id }) => id === verb)),
   }));
 }
 

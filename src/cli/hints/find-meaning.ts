@@ -43,7 +43,9 @@ export function findMeaning(line: readonly string[], commands: readonly Definiti
   const used = all.filter(({ text }, at) => at < start + length || (at === start + length && isFiller(text, match)));
   const isAsTyped = start === 0 && used.every(({ text }, at) => text === words[at]);
   const rest = line.filter((_word, at) => !used.some((word) => word.at === at));
-  return { ...found, by: by === 'name' && !isAsTyped ? 'meaning' : by, rest };
+  // `status` knows only profiles, so with anything else the word has the meaning that it has in other tools.
+  const other = !isAsTyped && rest.length > 0 && found.ways[0]?.id === 'status' ? otherMeaningOf('status') : undefined;
+  return { ...(other ?? found), by: by === 'name' && !isAsTyped ? 'meaning' : by, rest };
 }
 
 function isFiller(word: string, { by, ways }: Match): boolean {

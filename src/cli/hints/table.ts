@@ -61,7 +61,7 @@ const upgrade = command('upgrade run', [], { to: placeholder('version') });
 export const MEANINGS: readonly Meaning[] = [
   means(
     [
-      `health, healthy, healthcheck, health-check, healthz, check, info, state, stats, summary, overview, ping,
+      `status, health, healthy, healthcheck, health-check, healthz, check, info, state, stats, summary, overview, ping,
       diagnose, diagnosis, diag, debug, troubleshoot, analyze, analyse, examine, investigate, why, describe, show, scan,
       discover, detect, cluster-health, cluster-info, cluster-status, quorum, endpoint, endpoint health, endpoint hashkv,
       hashkv, check perf, autopilot, autopilot state, autopilot health, agent-info, dr, doc, crash, crashloop,
