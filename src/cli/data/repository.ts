@@ -110,7 +110,7 @@ function findConfirmedMs({ backups }: Catalog): number {
   const confirmed = backups.filter(
     (backup) => isUsable(backup) && (backup.record.completeAt !== null || backup.lastIndex > backup.record.index),
   );
-  return Math.max(0, ...confirmed.map(({ lastMs, seenMs }) => Math.max(lastMs, seenMs)));
+  return confirmed.reduce((latest, { lastMs, seenMs }) => Math.max(latest, lastMs, seenMs), 0);
 }
 
 function isDamaged(findings: readonly Finding[]): boolean {

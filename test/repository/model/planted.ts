@@ -95,7 +95,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
     edit('history/target.ts', 'if (missing !== null &&', 'if (false &&'),
   ],
   'prune forgets the snapshot at the beginning of the period': [
-    edit('history/retention.ts', 'timeline === number && fromMs < sinceMs', 'false'),
+    edit('history/retention.ts', 'latest(doubts, record.index, fromMs) < sinceMs', 'false'),
   ],
 };
 

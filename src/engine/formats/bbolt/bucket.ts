@@ -1,3 +1,4 @@
+import { lowerBound } from '../../model/collections.ts';
 import { u64 } from './bytes.ts';
 import {
   type BranchElement,
@@ -168,15 +169,4 @@ export class BoltBucket {
     }
     return page;
   }
-}
-
-/** Binary search for the first index at which `holds` is true. It must be true for all later indexes too. */
-function lowerBound(count: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, count];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

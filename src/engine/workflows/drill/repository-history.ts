@@ -10,7 +10,7 @@ import { findFirstBackupMs } from '../repository/attempts/due.ts';
 import { MOST_ATTEMPTS, readAttempts } from '../repository/attempts/objects.ts';
 import { readCatalog, readExistingCatalog } from '../repository/catalog.ts';
 import { locateRepository } from '../repository/destination.ts';
-import type { Catalog } from '../repository/history/types.ts';
+import type { Backup, Catalog } from '../repository/history/types.ts';
 import type { ObjectStore } from '../repository/object-store.ts';
 import { listOlderAttempts } from '../repository/protection/proofs.ts';
 import { readTask } from '../repository/protection/tasks.ts';
@@ -81,8 +81,13 @@ export async function readRepositoryHistory(
       return [idOfAttempt(attempt), reportAttempt(attempt, { ...subject, label, command: again(attempt) })];
     }),
   );
+  const known = {
+    catalog,
+    backups: new Map(catalog.backups.map((backup) => [backup.record.object, backup])),
+    clusterIds: new Set(catalog.backups.map(({ record }) => record.clusterId)),
+  };
   for (const record of own) {
-    const proof = await tieProof(record, records.get(record.drillId), catalog, repository);
+    const proof = await tieProof(record, records.get(record.drillId), known, repository);
     if (proof !== undefined) records.set(record.drillId, { ...record, proof });
   }
   const sorted = [...records.values()].sort((a, b) => a.startedAt.localeCompare(b.startedAt));
@@ -97,16 +102,16 @@ export async function readRepositoryHistory(
 async function tieProof(
   record: DrillRecord,
   kept: DrillRecord | undefined,
-  catalog: Catalog,
+  { catalog, backups, clusterIds }: { catalog: Catalog; backups: Map<string, Backup>; clusterIds: Set<string | null> },
   repository: RepositoryPlace,
 ): Promise<DrillRecord['proof']> {
   const { proof } = record;
   if (proof?.repository == null) return undefined;
   if (kept?.proof !== undefined && kept.proof.outcome !== 'begun') return kept.proof;
   const object = path.basename((record.restore?.snapshot ?? record.backup)?.path ?? '');
-  const backup = catalog.backups.find((each) => each.record.object === `snapshots/${object}`);
+  const backup = backups.get(`snapshots/${object}`);
   const basis = proof.basis ?? (backup && (await findBasis(catalog, backup))) ?? undefined;
-  const isOfCluster = catalog.backups.some((each) => each.record.clusterId === basis?.clusterId);
+  const isOfCluster = basis?.clusterId !== undefined && clusterIds.has(basis.clusterId);
   const isThere = findRepository(record) === nameRepository(repository) && (isOfCluster || record.verdict !== 'pass');
   return isThere || (kept ?? backup) !== undefined ? { ...proof, repository, basis } : undefined;
 }

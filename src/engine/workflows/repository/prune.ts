@@ -1,5 +1,6 @@
 import { RefusedError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
+import { minOf } from '../../model/collections.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { showTime } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
@@ -82,7 +83,7 @@ export async function prune(store: ObjectStore, options: PruneOptions): Promise<
   const times = [...plan.kept].flatMap(([backup, reason]) =>
     backup.defect === null && reason !== 'damaged' ? [backup.fromMs] : [],
   );
-  const oldestMs = Math.min(...times);
+  const oldestMs = minOf(times);
   // The records stay for ever unless a calendar says how far back the repository is to reach.
   const spent = hasCalendar(options)
     ? listSpentHistory(store, catalog, { oldestMs, nowMs: findPresentMs(catalog, options) })

@@ -54,11 +54,13 @@ export async function verifyRepository(
       .readAll(recorded.size === 0 ? known : await readCatalog(store, new Map()))
       .finally(() => recorder.noteDamage(reading));
     const { counts, damaged, intact } = reading;
-    const left = new Map([...recorded].filter(([object]) => !intact.includes(object)));
+    const left = new Map(recorded);
+    for (const object of intact) left.delete(object);
     for (const { object, problem } of damaged) left.set(object, problem);
     const catalog = damaged.length + intact.length === 0 ? known : await readCatalog(store, left);
     const own = reading.findings.filter(({ file }) => file === null || !catalog.contents.damaged.has(file));
-    const findings = [...listAdvisedFindings(catalog).filter(({ file }) => !isAbout(own, file)), ...own];
+    const named = new Set(own.map(({ file }) => file));
+    const findings = [...listAdvisedFindings(catalog).filter(({ file }) => file === null || !named.has(file)), ...own];
     await recorder.end({ ...judgeReading(catalog, findings, reading), read: counts });
     return { ...counts, catalog, findings };
   } catch (error) {

@@ -1,3 +1,4 @@
+import { groupBy } from '../../../model/collections.ts';
 import { UsageError } from '../../../errors.ts';
 import type { ClusterKind } from '../../../live/cluster.ts';
 import {
@@ -171,15 +172,8 @@ function chooseWriter(candidates: readonly Candidate[], sightings: readonly Sigh
   return best !== null && second !== undefined && compare(best, second) === 0 ? null : best;
 }
 
-/** Keeps the order in which the groups first appear. */
-function groupBy<T>(sightings: readonly T[], keyOf: (sighting: T) => unknown): [T, ...T[]][] {
-  const groups = new Map<unknown, [T, ...T[]]>();
-  for (const sighting of sightings) {
-    const group = groups.get(keyOf(sighting));
-    if (group === undefined) groups.set(keyOf(sighting), [sighting]);
-    else group.push(sighting);
-  }
-  return [...groups.values()];
+function listGroups<T>(sightings: readonly T[], keyOf: (sighting: T) => unknown): [T, ...T[]][] {
+  return [...groupBy(sightings, keyOf).values()];
 }
 
 function quoteOf(group: readonly [Sighting, ...Sighting[]]): Quote {
@@ -188,7 +182,7 @@ function quoteOf(group: readonly [Sighting, ...Sighting[]]): Quote {
 }
 
 function listMessages(sightings: readonly Sighting[]): LoggedMessage[] {
-  return groupBy(sightings, ({ message }) => message).map((group) => {
+  return listGroups(sightings, ({ message }) => message).map((group) => {
     const [{ message, causes, isPast }] = group;
     return { message: message.text, causes: [...new Set(causes.map(({ id }) => id))], ...quoteOf(group), isPast };
   });
@@ -201,7 +195,7 @@ function causeOf({ causes, message, isPast }: Sighting): string {
 
 function listConditions(sightings: readonly ExplainedSighting[], first: Sighting | undefined): LogCondition[] {
   const keyOf = (each: Sighting): string => JSON.stringify([each.member, causeOf(each), each.peer, each.isPast]);
-  return groupBy(sightings, keyOf).map((group) => {
+  return listGroups(sightings, keyOf).map((group) => {
     const [{ peer, isPast, overBy }] = group;
     const [since = null] = group.flatMap((each) => each.since ?? []).sort();
     const cause = causeOf(group[0]);
@@ -232,13 +226,13 @@ function diagnoseFrom(first: ExplainedSighting, { sightings, errors, lastLines }
     ({ isPast, causes }) => !isPast && causes[0].id === cause.id,
   );
   const confirmation = isFallback(first.message) ? [] : [`This would confirm the cause: ${check}.`];
-  const witnesses = groupBy(alike, ({ member, peer }) => `${member} ${peer}`).map(([each]) => each);
+  const witnesses = listGroups(alike, ({ member, peer }) => `${member} ${peer}`).map(([each]) => each);
   // systemd's line says only that the server has ended, and its last error or its last line may say why.
   const isBare = isFallback(first.message) && first.message.precedence === 'general';
   const reasons = [...errors, ...lastLines.filter(({ member }) => member === first.member)];
   // An election says only that there is no leader. The calls that fail say which voters are missing, and where.
   const calls = sightings.filter(({ isPast, peer }) => isLeaderless(first.message) && !isPast && peer !== null);
-  const missing = groupBy(calls, ({ peer }) => peer).map(([each]) => each);
+  const missing = listGroups(calls, ({ peer }) => peer).map(([each]) => each);
   const shown = [...new Set([...witnesses, ...missing, ...alike])].slice(0, MAX_EVIDENCE);
   const own = findOwnTrouble(first, sightings);
   const quotes: Quote[] = [...shown, ...(own === undefined ? [] : [own]), ...(isBare ? reasons.slice(0, 1) : [])];

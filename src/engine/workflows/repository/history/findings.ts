@@ -1,7 +1,8 @@
+import { groupBy, maxOf } from '../../../model/collections.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { showTime } from '../../../model/measure-words.ts';
 import { describeRange } from '../../../operations/replay/plan.ts';
-import { recordName, timeInName } from '../record.ts';
+import { recordName } from '../record.ts';
 import { LOG } from '../segment.ts';
 import { type Backup, type Catalog, type History, isFuture, type Timeline } from './types.ts';
 
@@ -25,11 +26,12 @@ function unexplained(file: string, message: string, severity: Finding['severity'
 export function listFindings(facts: Facts): Finding[] {
   const { contents, backups, timelines, strays, refusal } = facts;
   const rebuilt = backups.flatMap(({ defect, record }) => (defect === 'no-record' ? [recordName(record)] : []));
+  const unreadable = new Set(contents.unreadable);
   return [
     ...contents.unreadable.map((name) => damageFinding(name, 'is not the record of a snapshot')),
     ...Array.from(contents.damaged, ([name, problem]) => damageFinding(name, problem)),
     ...rebuilt
-      .filter((name) => !contents.unreadable.includes(name))
+      .filter((name) => !unreadable.has(name))
       .map((name) => unexplained(name, 'is missing, so the checksum of its snapshot is not known')),
     ...backups.flatMap(({ defect, record }) =>
       defect === 'no-object' || defect === 'wrong-size'
@@ -38,7 +40,7 @@ export function listFindings(facts: Facts): Finding[] {
     ),
     // An interrupted upload leaves the same, so this is an error only while it may be the newest snapshot.
     ...strays.map((name) => unexplained(name, 'has no record', isSuperseded(name, facts) ? 'warn' : 'error')),
-    ...timelines.flatMap((timeline) => timeline.histories.flatMap((history) => checkLog(history, timeline))),
+    ...timelines.flatMap(checkLogs),
     ...findWrongTimes(facts),
     ...backups.filter((backup) => isUndecided(backup, facts)).map(describeUnplaced),
     ...(refusal === null
@@ -57,8 +59,8 @@ export function listFindings(facts: Facts): Finding[] {
 }
 
 /** Whether a snapshot with a record was stored after this one, and is not itself dated in the future. */
-export function isSuperseded(name: string, { contents, nowMs }: Facts): boolean {
-  return contents.records.some(({ object }) => object > name && !isFuture(timeInName(object), nowMs));
+export function isSuperseded(name: string, { lastStored }: Facts): boolean {
+  return lastStored > name;
 }
 
 /** Whether an unplaced snapshot may still hold the newest state, because its timeline has not passed it since. */
@@ -73,12 +75,17 @@ export function describeUnplaced({ record }: Pick<Backup, 'record'>): Finding {
   return finding('snapshot-unplaced', 'warn', message, { file: record.object, fix });
 }
 
-function checkLog({ history, spans, orphaned, end }: History, { backups }: Timeline): Finding[] {
+function checkLogs({ backups, histories }: Timeline): Finding[] {
+  const users = groupBy(backups, ({ history }) => history);
+  const reached = maxOf(backups.flatMap(({ isUnplaced, lastIndex }) => (isUnplaced ? [] : lastIndex)));
+  return histories.flatMap((log) => checkLog(log, users.get(log.history) ?? [], reached));
+}
+
+/** @param reached The last entry of the timeline that can be restored. */
+function checkLog({ history, spans, orphaned, end }: History, users: readonly Backup[], reached: number): Finding[] {
   const file = `${LOG}/${history}`;
-  const users = backups.filter((backup) => backup.history === history);
   const gaps = new Set(users.flatMap(({ lastIndex, shippedTo }) => (lastIndex < shippedTo ? [lastIndex + 1] : [])));
-  const isLost =
-    spans.length === 0 && !backups.some(({ isUnplaced, lastIndex }) => !isUnplaced && lastIndex >= end.index);
+  const isLost = spans.length === 0 && reached < end.index;
   return [
     ...(orphaned === null
       ? []
@@ -96,7 +103,7 @@ function findWrongTimes({ backups, timelines, nowMs }: Facts): Finding[] {
       .filter(({ spans }) => spans.length > 0)
       .map(({ history, spans, end }) => ({
         file: `${LOG}/${history}`,
-        atMs: Math.max(end.atMs, ...spans.map(({ atMs }) => atMs)),
+        atMs: maxOf([end, ...spans].map(({ atMs }) => atMs)),
       })),
   ];
   const fix = 'Check the clock of this machine and of the one that wrote it. Choose a state with --until, not --before';

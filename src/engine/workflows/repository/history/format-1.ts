@@ -1,7 +1,8 @@
 // Format 1 does not record timelines. They are derived here from positions, and from times where nothing else is known.
+import { maxOf, minOf } from '../../../model/collections.ts';
 import type { LogIndex } from '../../../model/raft.ts';
 import { parseHistory, SKEW_MS, type SnapshotRecord, tagCluster, timeInName } from '../record.ts';
-import { findNeighbours, fitsLog } from './logs.ts';
+import { findNeighbours, matchLogs } from './logs.ts';
 import { contradicts } from './placement.ts';
 import { type Contents, isFuture, type StoredLog } from './types.ts';
 
@@ -26,13 +27,24 @@ interface Group {
   readonly items: Item[];
   /** The snapshots at its end that are behind it, and how far it went before them. */
   readonly unplaced: Map<Item, LogIndex>;
+  /** How far the other items go, and the last record among them. */
+  readonly end: { index: LogIndex; shippedMs: number };
+  last?: SnapshotRecord | undefined;
 }
 
 /** @param logs All histories, including those of which only the name is known. */
 export function deriveTimelines(contents: Contents, logs: readonly StoredLog[], nowMs: number): Derived {
   const items = listItems(contents, logs);
   const groups: Group[] = [];
-  for (const item of items) addItem(groups, item, contents, nowMs);
+  const groupOf = new Map<StoredLog, Group>();
+  for (const item of items) {
+    const shared = item.log && groupOf.get(item.log);
+    if (shared === undefined) addItem(groups, item, contents, nowMs);
+    else place(shared, item);
+    // A new group may have taken the item before this one with it.
+    const group = shared ?? (groups.at(-1) as Group);
+    for (const { log } of group.items.slice(-2)) if (log !== undefined) groupOf.set(log, group);
+  }
 
   const numbered = [
     ...contents.records.flatMap(({ timeline }) => timeline ?? []),
@@ -43,7 +55,7 @@ export function deriveTimelines(contents: Contents, logs: readonly StoredLog[], 
   );
   const derived = { timelines: new Map(), histories: new Map(), unplacedAt: new Map() } satisfies Derived;
   // Everything of format 1 is older than anything of a later format.
-  let next = numbered.length === 0 ? groups.length + 1 : Math.min(...numbered);
+  let next = numbered.length === 0 ? groups.length + 1 : minOf(numbered);
   for (const group of groups.toReversed()) {
     const names = group.items.flatMap(({ record, log }) => [record?.object ?? [], log?.history ?? []].flat());
     const number = names.map((name) => adopted.get(name)).find((each) => each !== undefined) ?? next - 1;
@@ -58,32 +70,34 @@ export function deriveTimelines(contents: Contents, logs: readonly StoredLog[], 
 /** In the order in which they were probably written. */
 function listItems({ records, shipped }: Contents, all: readonly StoredLog[]): Item[] {
   const logs = all.filter(({ history }) => parseHistory(history).timeline === undefined);
-  const items: Item[] = records
-    .filter(({ timeline }) => timeline === undefined)
-    .map((record) => ({
-      record,
-      log: logs.findLast((log) =>
-        record.history === null ? mayContinue(record, log) : log.history === record.history,
-      ),
-      index: record.index,
-      beginsHistory: record.history !== null,
-      atMs: Date.parse(record.takenAt),
-    }));
+  const old = records.filter(({ timeline }) => timeline === undefined);
+  const [named, { logsOf }] = [new Map(logs.map((log) => [log.history, log])), matchLogs(logs, old)];
+  const items: Item[] = old.map((record) => ({
+    record,
+    log:
+      record.history === null
+        ? logsOf.get(record)?.findLast((log) => mayContinue(record, log))
+        : named.get(record.history),
+    index: record.index,
+    beginsHistory: record.history !== null,
+    atMs: Date.parse(record.takenAt),
+  }));
+  const used = new Set(items.map(({ log }) => log));
   for (const log of logs)
-    if (!items.some((item) => item.log === log)) {
+    if (!used.has(log)) {
       const index = (log.spans[0]?.first ?? (shipped?.index ?? 0) + 1) - 1;
       items.push({ record: undefined, log, index, beginsHistory: true, atMs: timeInName(log.history) || 0 });
     }
   // The lease names the history that was begun last, whatever the clocks said.
-  const lastMs = Math.max(...items.flatMap(({ beginsHistory, atMs }) => (beginsHistory ? [atMs] : [])));
+  const lastMs = maxOf(items.flatMap(({ beginsHistory, atMs }) => (beginsHistory ? [atMs] : [])));
   const leased = items.find(({ record }) => shipped !== null && record?.history === shipped.history);
   if (leased !== undefined && leased.atMs < lastMs) leased.atMs = lastMs + 1;
   return items.sort((a, b) => a.atMs - b.atMs);
 }
 
-/** Whether a snapshot that no shipper took is of the cluster of this log, which was alive before and after it. */
+/** Whether a snapshot that no shipper took is of the cluster of a log that fits it, which was alive before and after it. */
 function mayContinue(record: SnapshotRecord, log: StoredLog): boolean {
-  if (!log.history.endsWith(tagCluster(record)) || !fitsLog(log, record)) return false;
+  if (!log.history.endsWith(tagCluster(record))) return false;
   const takenMs = Date.parse(record.takenAt);
   const { after } = findNeighbours(log, record.index);
   const wasAlive = timeInName(log.history) <= takenMs && takenMs <= (log.spans.at(-1)?.atMs ?? 0);
@@ -91,23 +105,24 @@ function mayContinue(record: SnapshotRecord, log: StoredLog): boolean {
 }
 
 function addItem(groups: Group[], item: Item, contents: Contents, nowMs: number): void {
-  const begin = (...items: Item[]): void => void groups.push({ items, unplaced: new Map() });
-  const shared = item.log && groups.find(({ items }) => items.some(({ log }) => log === item.log));
-  if (shared !== undefined) return void shared.items.push(item);
+  function begin(...items: Item[]): void {
+    const begun: Group = { items: [], unplaced: new Map(), end: { index: -Infinity, shippedMs: -Infinity } };
+    groups.push(begun);
+    for (const each of items) place(begun, each);
+  }
   const group = groups.at(-1);
   if (group === undefined) return begin(item);
-  const placed = group.items.filter((each) => !group.unplaced.has(each));
-  const [end, last] = [findEnd(placed), placed.findLast(({ record }) => record !== undefined)?.record];
+  const { end, last } = group;
   const { record } = item;
   // The log went on after this snapshot, so the snapshot has not replaced it.
-  if (!item.beginsHistory && end.shippedMs > item.atMs) return void group.items.push(item);
+  if (!item.beginsHistory && end.shippedMs > item.atMs) return place(group, item);
   if (record && last && (contradicts(record, last, contents) || wasRestoredSince(record, last, contents)))
     return begin(item);
-  if (item.index >= end.index || isFuture(item.atMs, nowMs)) return void group.items.push(item);
+  if (item.index >= end.index || isFuture(item.atMs, nowMs)) return place(group, item);
   if (item.beginsHistory) return begin(item);
   // A member without a majority stays where it is. A cluster that is behind and goes on has been restored.
-  const passed = [...group.unplaced.keys()].at(-1);
-  if (passed !== undefined && passed === group.items.at(-1) && passed.index < item.index) {
+  const passed = group.items.at(-1);
+  if (passed !== undefined && group.unplaced.has(passed) && passed.index < item.index) {
     group.items.pop();
     group.unplaced.delete(passed);
     return begin(passed, item);
@@ -121,10 +136,10 @@ function wasRestoredSince(record: SnapshotRecord, last: SnapshotRecord, { hasRev
   return hasRevisions && (record.revision ?? 0) > record.index && (last.revision ?? Infinity) <= last.index;
 }
 
-function findEnd(items: readonly Item[]): { index: LogIndex; shippedMs: number } {
-  const ends = items.flatMap(({ log }) => log?.spans.at(-1) ?? []);
-  return {
-    index: Math.max(...items.map(({ index }) => index), ...ends.map(({ tip }) => tip.index)),
-    shippedMs: Math.max(...ends.map(({ atMs }) => atMs)),
-  };
+function place(group: Group, item: Item): void {
+  const [{ end }, span] = [group, item.log?.spans.at(-1)];
+  group.items.push(item);
+  group.last = item.record ?? group.last;
+  end.index = Math.max(end.index, item.index, span?.tip.index ?? -Infinity);
+  end.shippedMs = Math.max(end.shippedMs, span?.atMs ?? -Infinity);
 }

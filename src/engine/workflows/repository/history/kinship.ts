@@ -42,9 +42,11 @@ export function hasKnownIds({ timelines: [newest], contents }: Catalog, own: Ide
   const known = findKnownRecord(newest);
   if (known !== undefined) return hasIdsOf(own, { ...known, members: [...known.members, ...later] });
   // Its records are lost. The name of a history still has a hash of the cluster id and the keys.
-  const tags = [[], ...records.map(({ recipients }) => recipients)].map((recipients) =>
-    tagCluster({ ...own, recipients }),
-  );
+  const tags = [
+    ...new Set(
+      [[], ...records.map(({ recipients }) => recipients)].map((recipients) => tagCluster({ ...own, recipients })),
+    ),
+  ];
   const isNamed = newest.histories.some(({ history }) => tags.some((tag) => history.endsWith(tag)));
   const hasUniqueId = findIdSource(own) !== 'settings' && own.clusterId !== null;
   return (hasUniqueId && isNamed) || (findIdSource(own) !== 'data' && overlap(own.members, later));
@@ -77,10 +79,11 @@ export function traceDescents({ contents, backups, refusal }: Catalog, descents:
     refusal !== null &&
     from.index < refusal.index &&
     mayBeRefused(refusal, { clusterId: null, members: from.members });
+  const products = [...new Set(contents.records.map(({ product }) => product))];
   const isNext = (descent: Descent): boolean =>
     !traced.has(descent) &&
     !isOfRefused(descent) &&
-    contents.records.every(({ product }) => product === descent.product) &&
+    products.every((product) => product === descent.product) &&
     descent.from.members.some((id) => members.has(id));
   for (let next = descents.find(isNext); next !== undefined; next = descents.find(isNext)) {
     traced.add(next);

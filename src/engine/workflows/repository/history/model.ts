@@ -1,9 +1,10 @@
+import { addToGroup, groupBy, maxOf, minOf } from '../../../model/collections.ts';
 import type { LogIndex } from '../../../model/raft.ts';
 import { type ClockDoubt, type TimeRange, toDoubt, widenTime } from '../../../operations/replay/clock-doubt.ts';
 import { parseHistory, type Shipped, type SnapshotRecord, tagCluster, timeInName, withoutSuffix } from '../record.ts';
 import { listFindings } from './findings.ts';
 import { type Derived, deriveTimelines } from './format-1.ts';
-import { findNeighbours, findReach, fitsLog } from './logs.ts';
+import { findNeighbours, findReach, fitsLog, matchLogs } from './logs.ts';
 import {
   type Backup,
   type Catalog,
@@ -38,20 +39,28 @@ export function buildCatalog(contents: Contents, nowMs: number): Catalog {
   const unrecorded = [...contents.sizes.keys()].filter(
     (name) => /-[0-9a-f]{8}\.snap(?:\.age)?$/.test(name) && !recorded.has(withoutSuffix(name)),
   );
-  const rebuilt = logs.flatMap((log) => rebuildRecord(log, numberLog(log), unrecorded, contents) ?? []);
-  const records = [...contents.records, ...rebuilt];
+  const objects = groupBy(unrecorded, withoutSuffix);
+  const rebuilt = new Set(
+    logs.flatMap((log) => {
+      const object = objects.get(parseHistory(log.history).snapshot)?.[0];
+      return rebuildRecord(log, numberLog(log), object, contents) ?? [];
+    }),
+  );
+  const [recordsIn, logsIn] = [groupBy([...contents.records, ...rebuilt], numberRecord), groupBy(logs, numberLog)];
+  const reports = listReports(contents);
 
-  const numbers = [...new Set([...records.map(numberRecord), ...logs.map(numberLog)])].sort((a, b) => b - a);
+  const numbers = [...new Set([...recordsIn.keys(), ...logsIn.keys()])].sort((a, b) => b - a);
   const timelines = numbers.map((number) => {
-    const own = logs.filter((log) => numberLog(log) === number);
-    const members = records.filter((record) => numberRecord(record) === number);
+    const [own, members] = [logsIn.get(number) ?? [], recordsIn.get(number) ?? []];
     const clusterIds = new Set([null, ...members.map(({ clusterId }) => clusterId)]);
-    const context = { contents, derived, nowMs, number, logs: own, clusterIds };
+    const named = new Map(own.map((log) => [log.history, log]));
+    const context = { contents, derived, reports, nowMs, number, logs: named, clusterIds, ...matchLogs(own, members) };
     return buildTimeline(
-      members.map((record) => buildBackup(record, rebuilt.includes(record), context)),
+      members.map((record) => buildBackup(record, rebuilt.has(record), context)),
       context,
     );
   });
+  const explained = new Set(Array.from(rebuilt, ({ object }) => object));
 
   const [{ refusal }, [newest]] = [contents, timelines];
   // Whatever is stored after a refusal has either lifted it, or comes from the old cluster, which is back.
@@ -60,7 +69,12 @@ export function buildCatalog(contents: Contents, nowMs: number): Catalog {
     contents,
     timelines,
     backups: timelines.flatMap(({ backups }) => backups),
-    strays: unrecorded.filter((name) => !rebuilt.some(({ object }) => object === name)),
+    strays: unrecorded.filter((name) => !explained.has(name)),
+    lastStored: contents.records.reduceRight(
+      (last, { object }) => (object > last && !isFuture(timeInName(object), nowMs) ? object : last),
+      '',
+    ),
+    reports,
     refusal: isStanding === true ? refusal : null,
     nowMs,
   };
@@ -84,8 +98,7 @@ function listLogs({ logs, records, shipped, sizes }: Contents): StoredLog[] {
 }
 
 /** A history is named after its snapshot and begins directly after it, so a lost record need not cost any data. */
-function rebuildRecord(log: StoredLog, timeline: number, unrecorded: readonly string[], contents: Contents) {
-  const object = unrecorded.find((name) => withoutSuffix(name) === parseHistory(log.history).snapshot);
+function rebuildRecord(log: StoredLog, timeline: number, object: string | undefined, contents: Contents) {
   const [first] = log.spans;
   if (object === undefined || first === undefined || Number.isNaN(timeInName(object))) return undefined;
   if (isThinned(contents, { object })) return undefined;
@@ -109,13 +122,13 @@ function rebuildRecord(log: StoredLog, timeline: number, unrecorded: readonly st
   return record;
 }
 
-interface Context {
+interface Context extends ReturnType<typeof matchLogs>, Pick<Catalog, 'reports'> {
   readonly contents: Contents;
   readonly derived: Derived;
   readonly nowMs: number;
-  /** The timeline, its logs, and the ids under which its cluster is known. */
+  /** The timeline, its logs by their names, and the ids under which its cluster is known. */
   readonly number: number;
-  readonly logs: readonly StoredLog[];
+  readonly logs: ReadonlyMap<string, StoredLog>;
   readonly clusterIds: ReadonlySet<string | null>;
 }
 
@@ -147,11 +160,11 @@ function measureAlone(record: SnapshotRecord): Extent {
   return { history: null, logFrom: index + 1, lastIndex: index, shippedTo: index, ...times };
 }
 
-function measureWithLog(record: SnapshotRecord, log: StoredLog, { contents, nowMs }: Context): Extent {
+function measureWithLog(record: SnapshotRecord, log: StoredLog, { reports, nowMs }: Context): Extent {
   const { index } = record;
   const reached = findReach(log, index);
   const lastIndex = reached?.tip.index ?? index;
-  const shipped = findShipped(contents, log.history);
+  const shipped = reports.get(log.history) ?? null;
   const completeAtMs = shipped?.index === lastIndex ? shipped.completeAtMs : 0;
   const fromMs = dateSnapshot(record, log, completeAtMs, nowMs);
   const provenToMs = Math.min(reached?.atMs ?? 0, shipped?.provenToMs ?? Infinity);
@@ -193,8 +206,8 @@ function widenEnd(doubts: readonly ClockDoubt[], index: LogIndex, shipped: Shipp
 
 function findLatest(times: readonly TimeRange[]): TimeRange {
   return {
-    lowMs: Math.max(...times.map(({ lowMs }) => lowMs)),
-    highMs: Math.max(...times.map(({ highMs }) => highMs)),
+    lowMs: maxOf(times.map(({ lowMs }) => lowMs)),
+    highMs: maxOf(times.map(({ highMs }) => highMs)),
   };
 }
 
@@ -204,11 +217,12 @@ function findLatest(times: readonly TimeRange[]): TimeRange {
  */
 function dateSnapshot(record: SnapshotRecord, log: StoredLog, completeAtMs: number, nowMs: number): number {
   const takenMs = Date.parse(record.takenAt);
-  const { ending, after } = findNeighbours(log, record.index);
+  const { earlier, ending, after } = findNeighbours(log, record.index);
   const shippedMs = (ending ?? after)?.atMs;
   // The segments of a backlog all have the time of the catch-up. Only the last of them ended the log at that time.
-  const before = log.spans.findLast(({ tip, atMs }) => tip.index < record.index && atMs !== shippedMs);
-  const earliestMs = before?.atMs ?? (log.history === record.history ? 0 : timeInName(log.history));
+  let before = earlier - 1;
+  while (before >= 0 && log.spans[before]?.atMs === shippedMs) before--;
+  const earliestMs = log.spans[before]?.atMs ?? (log.history === record.history ? 0 : timeInName(log.history));
   const isWrong = isFuture(takenMs, nowMs) || takenMs < earliestMs || takenMs > (after?.atMs ?? Infinity);
   if (!isWrong) return takenMs;
   return shippedMs ?? (completeAtMs || takenMs);
@@ -221,33 +235,31 @@ function findDefect({ object, bytes }: SnapshotRecord, { sizes, damaged }: Conte
   return damaged.has(object) ? 'damaged' : null;
 }
 
-/** The last report on a history. The next history overwrites the lease, so its record keeps that report. */
-export function findShipped({ shipped, records }: Contents, history: string | undefined): Shipped | null {
-  const reports = [shipped, ...records.map(({ previous }) => previous)].flatMap((report) =>
-    report != null && report.history === history ? [report] : [],
-  );
-  return reports.sort((a, b) => a.index - b.index || a.completeAtMs - b.completeAtMs).at(-1) ?? null;
+/** The next history overwrites the lease, so its record keeps the last report on the one before. */
+function listReports({ shipped, records }: Contents): Catalog['reports'] {
+  const reports = [shipped, ...records.map(({ previous }) => previous)].filter((report) => report != null);
+  reports.sort((a, b) => a.index - b.index || a.completeAtMs - b.completeAtMs);
+  return new Map(reports.map((report) => [report.history, report]));
 }
 
 /** Any log of the timeline can continue a snapshot, if it is encrypted to the same keys. The longest one is chosen. */
-function chooseLog(record: SnapshotRecord, { logs, derived, clusterIds, contents }: Context): StoredLog | undefined {
+function chooseLog(record: SnapshotRecord, context: Context): StoredLog | undefined {
+  const { logs, logsOf, derived, clusterIds, contents } = context;
   const own = record.history ?? derived.histories.get(record.object);
+  const named = own === undefined ? undefined : logs.get(own);
   // A gap after a snapshot is damage in its own log, unless a prune has made it.
-  const isOwn = (log: StoredLog): boolean =>
-    log.history === own && (!isThinned(contents, record) || fitsLog(log, record));
-  if (record.timeline === undefined) return logs.find(isOwn);
+  const owned = named !== undefined && (!isThinned(contents, record) || fitsLog(named, record)) ? [named] : [];
+  if (record.timeline === undefined) return owned[0];
   const tags = Array.from(clusterIds, (clusterId) => tagCluster({ clusterId, recipients: record.recipients }));
-  const fits = (log: StoredLog): boolean => tags.some((tag) => log.history.endsWith(tag)) && fitsLog(log, record);
+  const fitting = (logsOf.get(record) ?? []).filter(({ history }) => tags.some((tag) => history.endsWith(tag)));
   const reach = (log: StoredLog): LogIndex => findReach(log, record.index)?.tip.index ?? record.index;
   const rank = ({ history }: StoredLog): number =>
     history === own ? 2 : history === contents.shipped?.history ? 1 : 0;
-  return logs
-    .filter((log) => isOwn(log) || fits(log))
-    .sort((a, b) => reach(a) - reach(b) || rank(a) - rank(b))
-    .at(-1);
+  return [...owned, ...fitting].sort((a, b) => reach(a) - reach(b) || rank(a) - rank(b)).at(-1);
 }
 
-function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, nowMs }: Context): Timeline {
+function buildTimeline(unsorted: readonly Backup[], context: Context): Timeline {
+  const { number, logs, nowMs } = context;
   const sorted = unsorted.toSorted(
     (a, b) =>
       Number(a.isUnplaced) - Number(b.isUnplaced) ||
@@ -255,18 +267,31 @@ function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, no
       (a.record.object < b.record.object ? 1 : -1),
   );
   // If a later snapshot has the same last entry, nothing was written in between.
+  const dated = sorted.filter(({ fromMs, isUnplaced }) => !isUnplaced && !isFuture(fromMs, nowMs));
+  const latestAt = new Map(
+    Array.from(
+      groupBy(dated, ({ record }) => record.index),
+      ([index, equal]) => {
+        const last = findLatest(equal.map(({ doubts, fromMs }) => widenTime(doubts, index, fromMs)));
+        return [index, { lastMs: maxOf(equal.map(({ fromMs }) => fromMs)), last }];
+      },
+    ),
+  );
   const backups = sorted.map((backup) => {
-    const equal = sorted.filter(
-      ({ record, fromMs, isUnplaced }) => record.index === backup.lastIndex && !isUnplaced && !isFuture(fromMs, nowMs),
-    );
-    const later = equal.map(({ doubts, record, fromMs }) => widenTime(doubts, record.index, fromMs));
-    const lastMs = Math.max(backup.lastMs, ...equal.map(({ fromMs }) => fromMs));
-    return { ...backup, lastMs, last: findLatest([backup.last, ...later]) };
+    const later = latestAt.get(backup.lastIndex);
+    if (later === undefined) return backup;
+    return { ...backup, lastMs: Math.max(backup.lastMs, later.lastMs), last: findLatest([backup.last, later.last]) };
   });
   const placed = backups.filter(({ isUnplaced }) => !isUnplaced);
-  const histories = logs
-    .map((log) => buildHistory(log, number, placed, contents))
-    .sort((a, b) => b.end.index - a.end.index);
+  const users = new Map<string | null, Backup[]>();
+  for (const backup of placed)
+    for (const history of new Set([backup.history, backup.isThinned ? null : backup.record.history]))
+      addToGroup(users, history, backup);
+  const placedRecords = new Set(placed.map(({ record }) => record));
+  const histories = Array.from(logs.values(), (log) => {
+    const fitting = (context.recordsOf.get(log) ?? []).filter((record) => placedRecords.has(record));
+    return buildHistory(log, users.get(log.history) ?? [], fitting, context);
+  }).sort((a, b) => b.end.index - a.end.index);
 
   const ends: Timeline['end'][] = [
     ...(placed.length > 0 || histories.length > 0 ? placed : backups).map(({ record: { index, term }, fromMs }) => ({
@@ -277,7 +302,7 @@ function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, no
     ...histories.map(({ end, spans }) => ({ ...end, term: spans.at(-1)?.tip.term ?? null })),
   ];
   const end = ends.reduce((best, each) => ((each.index - best.index || each.atMs - best.atMs) > 0 ? each : best));
-  const term = Math.max(-1, ...ends.map((each) => each.term ?? -1));
+  const term = maxOf(ends.map((each) => each.term ?? -1));
   return {
     number,
     backups,
@@ -287,11 +312,14 @@ function buildTimeline(unsorted: readonly Backup[], { number, logs, contents, no
   };
 }
 
-function buildHistory(log: StoredLog, timeline: number, backups: readonly Backup[], contents: Contents): History {
-  const shipped = findShipped(contents, log.history);
-  const users = backups.filter(
-    (backup) => backup.history === log.history || (backup.record.history === log.history && !backup.isThinned),
-  );
+/** @param users The backups that it continues, or that began it. @param fitting The snapshots that it could continue. */
+function buildHistory(
+  log: StoredLog,
+  users: readonly Backup[],
+  fitting: readonly SnapshotRecord[],
+  { number: timeline, reports }: Context,
+): History {
+  const shipped = reports.get(log.history) ?? null;
   const [first, last] = [log.spans[0], log.spans.at(-1)];
   const ends: Point[] = [
     { index: 0, atMs: timeInName(log.history) || 0 },
@@ -301,8 +329,7 @@ function buildHistory(log: StoredLog, timeline: number, backups: readonly Backup
   ];
   const end = ends.reduce((a, b) => (b.index >= a.index ? { index: b.index, atMs: Math.max(a.atMs, b.atMs) } : a));
   // A snapshot that another log carries further still explains this one.
-  const explaining = backups.filter((backup) => users.includes(backup) || fitsLog(log, backup.record));
-  const lowest = Math.min(...explaining.map(({ record }) => record.index));
+  const lowest = minOf([...users.map(({ record }) => record), ...fitting].map(({ index }) => index));
   const isOrphaned = first !== undefined && first.tip.index < lowest;
   const orphaned = isOrphaned ? { from: first.first, to: Math.min(lowest, end.index) } : null;
   return { ...log, timeline, end, orphaned };
@@ -316,11 +343,11 @@ function mergeRanges(backups: readonly Backup[]): Range[] {
       { index: record.index, atMs: fromMs },
       { index: lastIndex, atMs: lastMs },
     ];
-    const last = ranges[0];
+    const last = ranges.at(-1);
     const end = { to, ...(seenMs > lastMs && { seenMs }) };
-    if (last === undefined || from.index > last.to.index) ranges.unshift({ from, ...end, clusterId: record.clusterId });
+    if (last === undefined || from.index > last.to.index) ranges.push({ from, ...end, clusterId: record.clusterId });
     else if ((to.index - last.to.index || to.atMs - last.to.atMs) > 0)
-      ranges[0] = { from: last.from, ...end, clusterId: last.clusterId };
+      ranges[ranges.length - 1] = { from: last.from, ...end, clusterId: last.clusterId };
   }
-  return ranges;
+  return ranges.reverse();
 }

@@ -1,5 +1,6 @@
 // Decides what `snapshot prune` keeps.
 import { RefusedError } from '../../../errors.ts';
+import { groupBy, minOf } from '../../../model/collections.ts';
 import { type ClockDoubt, widenTime } from '../../../operations/replay/clock-doubt.ts';
 import { type Expired, withoutSuffix } from '../record.ts';
 import { CALENDAR, type CalendarCounts, type CalendarRule, choosePeriods, CLOCKS, listRuns } from './calendar.ts';
@@ -128,20 +129,14 @@ class Selection {
     for (const backup of [...following, ...backups.filter(isInPeriod)]) this.keep(backup, 'age');
 
     // The beginning of the period is restored from the last snapshot before it.
-    const logs = timelines
-      .flatMap(({ histories }) => histories)
-      .filter(({ doubts, end }) => latest(doubts, end.index, end.atMs) >= sinceMs);
-    for (const { number } of timelines) {
-      const earlier = this.placed.filter(
-        ({ timeline, doubts, record, fromMs }) => timeline === number && latest(doubts, record.index, fromMs) < sinceMs,
-      );
+    const before = this.placed.filter(({ doubts, record, fromMs }) => latest(doubts, record.index, fromMs) < sinceMs);
+    for (const earlier of groupBy(before, ({ timeline }) => timeline).values()) {
       const reaching = earlier.filter(({ doubts, lastIndex, lastMs }) => latest(doubts, lastIndex, lastMs) >= sinceMs);
       this.keepFirst(1, reaching, 'age');
-      for (const log of logs) {
-        const bases = earlier.filter(({ history }) => history === log.history);
-        this.keepFirst(1, bases, 'age');
-      }
     }
+    const bases = groupBy(before, ({ history }) => history);
+    for (const { history, doubts, end } of timelines.flatMap(({ histories }) => histories))
+      if (latest(doubts, end.index, end.atMs) >= sinceMs) this.keepFirst(1, bases.get(history) ?? [], 'age');
   }
 
   /** Keeps `newest`, and everything that reaches further, in whatever condition it is. */
@@ -193,8 +188,8 @@ class Selection {
     const chosen = [...parts.flatMap((part) => part.chosen), ...oldest];
     for (const backup of chosen) this.keep(backup, rule.reason);
     // A period that has nothing intact does not count, and keeps its last snapshot in case that can be repaired.
-    const end = periods.size < count ? runs.length : runs.findLastIndex((run) => counted.includes(run));
-    for (const { backups } of runs.slice(0, end).filter((run) => !restorable.includes(run)))
+    const end = periods.size < count ? runs.length : runs.findLastIndex((run) => run === counted.at(-1));
+    for (const { backups } of runs.slice(0, end).filter((run) => this.onlyIntact(run.backups).length === 0))
       for (const backup of backups.slice(0, 1)) this.keep(backup, rule.reason);
     const beyond = runs.filter(({ period }) => !periods.has(period)).flatMap(({ backups }) => backups);
     return [...parts, { chosen, others: beyond }];
@@ -253,13 +248,15 @@ function listExpired(
   ].map(withoutSuffix);
   const keptNames = new Set(Array.from(kept.keys(), ({ record }) => withoutSuffix(record.object)));
   // Nothing shows which log a damaged record needs.
-  const keepsAllLogs = contents.unreadable.some((name) => !snapshots.includes(withoutSuffix(name)));
+  const removed = new Set(snapshots);
+  const keepsAllLogs = contents.unreadable.some((name) => !removed.has(withoutSuffix(name)));
+  const usersOf = groupBy(withLog, ({ history }) => history);
   const findFirstNeeded = (log: History): number => {
-    const users = [...withLog].filter(({ history }) => history === log.history);
+    const users = usersOf.get(log.history) ?? [];
     const isUnexplained = log.orphaned !== null || log.spans.some(({ atMs }) => isFuture(atMs, nowMs));
     if (keepsAllLogs || (isUnexplained && !removesUnexplained)) return 0;
     // The segment that ends at a snapshot stays, because a shipper recognises its member's log by it.
-    if (users.length > 0) return Math.min(...users.map(({ record }) => record.index));
+    if (users.length > 0) return minOf(users.map(({ record }) => record.index));
     return isPast(newest, log.timeline, log.end.index) ? 0 : log.end.index + 1;
   };
   const logs = timelines
@@ -267,7 +264,7 @@ function listExpired(
     .map((log) => [log.history, findFirstNeeded(log)] as const)
     .filter(([, index]) => index > 0);
   return {
-    snapshots: [...new Set(snapshots)].filter((name) => !keptNames.has(name)),
+    snapshots: [...removed].filter((name) => !keptNames.has(name)),
     logs: Object.fromEntries(logs),
   };
 }

@@ -1,5 +1,6 @@
 // Chooses what a restore begins with, and says what it will lack.
 import { RefusedError } from '../../../errors.ts';
+import { maxOf, minOf } from '../../../model/collections.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { showTime } from '../../../model/measure-words.ts';
 import type { LogIndex } from '../../../model/raft.ts';
@@ -47,7 +48,7 @@ export function chooseRestore(catalog: Catalog, target: Target): Choice {
 export function findNewest(backups: readonly Backup[]): Backup[] {
   const placed = backups.filter(({ isUnplaced }) => !isUnplaced);
   const candidates = placed.length > 0 ? placed : backups;
-  const last = Math.max(...candidates.map(({ lastIndex }) => lastIndex));
+  const last = maxOf(candidates.map(({ lastIndex }) => lastIndex));
   return candidates.filter(({ lastIndex }) => lastIndex === last);
 }
 
@@ -58,7 +59,8 @@ function findBackups({ backups }: Timeline, { until, beforeMs, hasOtherLogs = fa
   ];
   if (until === undefined && beforeMs === undefined) return usableFirst(findNewest(backups));
   const within = backups.filter(({ record }) => record.index <= (until ?? Infinity));
-  const early = within.filter((backup) => widenStart(backup).highMs < (beforeMs ?? Infinity));
+  const isEarly = (backup: Backup): boolean => widenStart(backup).highMs < (beforeMs ?? Infinity);
+  const early = within.filter(isEarly);
   const reaching = early.filter((backup) =>
     beforeMs === undefined ? backup.lastIndex >= (until ?? 0) : holdsTime(backup, beforeMs, 'lowMs'),
   );
@@ -68,10 +70,7 @@ function findBackups({ backups }: Timeline, { until, beforeMs, hasOtherLogs = fa
     (backup) => beforeMs !== undefined && widenStart(backup).lowMs < beforeMs && holdsTime(backup, beforeMs, 'highMs'),
   );
   if (possible.length > 0)
-    return usableFirst([
-      ...possible.filter((backup) => early.includes(backup)),
-      ...possible.filter((backup) => !early.includes(backup)).toReversed(),
-    ]);
+    return usableFirst([...possible.filter(isEarly), ...possible.filter((backup) => !isEarly(backup)).toReversed()]);
   return hasOtherLogs ? usableFirst(findNewest(early)) : [];
 }
 
@@ -111,7 +110,7 @@ function isInside({ backups, histories, end }: Timeline, { until }: Target): boo
     ...backups.map(({ record }) => record.index),
     ...histories.flatMap(({ spans }) => spans[0]?.first ?? []),
   ];
-  return until !== undefined && Math.min(...starts) <= until && until <= end.index;
+  return until !== undefined && minOf(starts) <= until && until <= end.index;
 }
 
 function explainChoice(catalog: Catalog, timeline: Timeline, best: Backup, target: Target): Finding[] {

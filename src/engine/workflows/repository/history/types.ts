@@ -18,7 +18,7 @@ export interface Span {
 /** The log that a shipper stored under the name of one history. */
 export interface StoredLog {
   readonly history: string;
-  /** In index order. */
+  /** In index order. Each ends after the one before it. */
   readonly spans: readonly Span[];
   /** The ends of its last segments, by which a member's log is recognised as its continuation. */
   readonly tips: readonly Tip[];
@@ -120,6 +120,10 @@ export interface Catalog {
   readonly backups: readonly Backup[];
   /** The snapshots that have no record, and from which no backup could be derived. */
   readonly strays: readonly string[];
+  /** The last name among the snapshots that have a record and are not dated in the future, or an empty one. */
+  readonly lastStored: string;
+  /** The last report of a shipper on each history. */
+  readonly reports: ReadonlyMap<string, Shipped>;
   /** A refusal that has not been lifted. */
   readonly refusal: Refusal | null;
   readonly findings: readonly Finding[];

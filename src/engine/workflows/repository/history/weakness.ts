@@ -1,3 +1,4 @@
+import { maxOf } from '../../../model/collections.ts';
 import { describeRange } from '../../../operations/replay/plan.ts';
 import { recordName, timeInName } from '../record.ts';
 import { isSuperseded } from './findings.ts';
@@ -15,7 +16,7 @@ export function findWeakness(catalog: Catalog): string | null {
   // An earlier snapshot and more of the log may still lead there, but nothing has read those back.
   if (!placed.some((backup) => isUsable(backup) && backup.record.index === last.record.index))
     return `the newest snapshot, ${last.record.object}, cannot be used`;
-  const reached = Math.max(...placed.filter(isUsable).map(({ lastIndex }) => lastIndex));
+  const reached = maxOf(placed.filter(isUsable).map(({ lastIndex }) => lastIndex));
   if (reached >= newest.end.index) return findUnrecorded(catalog);
   return `${describeRange({ from: reached + 1, to: newest.end.index })} cannot be restored, because a part of the log is damaged or gone`;
 }

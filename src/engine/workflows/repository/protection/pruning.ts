@@ -9,7 +9,7 @@ import type { Retention } from '../history/retention.ts';
 import type { ObjectStore } from '../object-store.ts';
 import { describeKept, prune } from '../prune.ts';
 import { confirmDamage } from '../verify.ts';
-import { concernsEarlierPoints } from './losses.ts';
+import { judgeEarlierPoints } from './losses.ts';
 import type { TaskResult } from './tasks.ts';
 
 /** `warning` is set if the bucket only hides what is removed, or if some log had to stay. */
@@ -46,8 +46,10 @@ async function recordDamagedSnapshots(store: ObjectStore): Promise<void> {
 async function judgeErrors(store: ObjectStore, errors: readonly Finding[]): Promise<TaskResult | null> {
   const catalog = await readCatalog(store);
   // Every listing shows the other errors, and also when they have been repaired.
-  const hidden = errors.find(({ file }) => !catalog.findings.some((listed) => listed.file === file));
-  const error = hidden ?? errors.find((each) => !concernsEarlierPoints(each, catalog));
+  const listed = new Set(catalog.findings.map(({ file }) => file));
+  const hidden = errors.find(({ file }) => !listed.has(file));
+  const concernsEarlierPoints = judgeEarlierPoints(catalog);
+  const error = hidden ?? errors.find((each) => !concernsEarlierPoints(each));
   if (error === undefined) return null;
   const detail = `${error.file ?? 'the repository'}: ${error.message}`;
   return { outcome: 'failed', detail, ...(hidden !== undefined && { foundDamage: true }) };

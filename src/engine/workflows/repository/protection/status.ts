@@ -4,7 +4,6 @@ import { showDuration, showTime } from '../../../model/measure-words.ts';
 import { PRODUCTS } from '../../../products/index.ts';
 import { readStanding, type Standing } from '../attempts/standing.ts';
 import { describeClock } from '../checked-clock.ts';
-import { findShipped } from '../history/model.ts';
 import { findNewest } from '../history/target.ts';
 import { type Backup, type Catalog, isFuture, isUsable, type Point } from '../history/types.ts';
 import { findWeakness } from '../history/weakness.ts';
@@ -100,7 +99,7 @@ export function judgeProtection(facts: ProtectionFacts): Protection {
   const { catalog, store, shipper, tasks, proofs } = facts;
   const { nowMs } = catalog;
   const newest = findNewest(listRestorable(catalog));
-  const shippedMs = Math.max(0, ...newest.map((backup) => findShippedMs(catalog, backup)));
+  const shippedMs = newest.reduce((latest, backup) => Math.max(latest, findShippedMs(catalog, backup)), 0);
   const isProven = shipper === null || shipper.format !== undefined;
   const completeMs = Math.max(findNewestSnapshot(catalog)?.atMs ?? 0, isProven ? shippedMs : 0);
   const weakness = findWeakness(catalog);
@@ -158,8 +157,8 @@ function listRestorable({ timelines: [newest] }: Catalog): Backup[] {
 }
 
 /** Only the shipper's own proof counts, and only if all that it had shipped by then is still there. */
-function findShippedMs({ contents, nowMs }: Catalog, { history, lastIndex }: Backup): number {
-  const shipped = findShipped(contents, history ?? undefined);
+function findShippedMs({ reports, nowMs }: Catalog, { history, lastIndex }: Backup): number {
+  const shipped = reports.get(history ?? '') ?? null;
   return shipped === null || shipped.index > lastIndex || isFuture(shipped.completeAtMs, nowMs)
     ? 0
     : shipped.completeAtMs;

@@ -1,6 +1,5 @@
 // Pure functions that say whether a cluster continues the log in a repository.
 import type { EndpointState } from '../../../live/endpoint-state.ts';
-import { findShipped } from '../history/model.ts';
 import type { Backup, Catalog } from '../history/types.ts';
 import { tagCluster } from '../record.ts';
 import type { Tip } from '../segment.ts';
@@ -25,7 +24,7 @@ export interface OwnEntry {
   readonly endsHistory: boolean;
 }
 
-export function findStoredEnd({ timelines: [newest], contents }: Catalog): StoredEnd | null {
+export function findStoredEnd({ timelines: [newest], reports }: Catalog): StoredEnd | null {
   const [backup] = (newest?.backups ?? [])
     .filter(({ history }) => history !== null)
     .sort(
@@ -35,7 +34,7 @@ export function findStoredEnd({ timelines: [newest], contents }: Catalog): Store
   const log = newest?.histories.find(({ history }) => history === backup?.history);
   if (backup === undefined || log === undefined) return null;
   const base = backup.record;
-  const shipped = findShipped(contents, log.history);
+  const shipped = reports.get(log.history) ?? null;
   const history = {
     name: log.history,
     base,

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { findShipped } from '../../../../../src/engine/workflows/repository/history/model.ts';
 import { listStoredRevisions } from '../../../../../src/engine/workflows/repository/history/revisions.ts';
 import { findWeakness } from '../../../../../src/engine/workflows/repository/history/weakness.ts';
 import type { Catalog } from '../../../../../src/engine/workflows/repository/history/types.ts';
@@ -40,8 +39,8 @@ describe('the catalog of a described repository', () => {
   });
 
   it('takes neither the report on another history, nor the earlier end of a later snapshot', () => {
-    const { contents } = catalogOf([base], { shipped: reportOn(begun(5, 1), 900, 90) });
-    assert.equal(findShipped(contents, base.history!), null);
+    const { reports } = catalogOf([base], { shipped: reportOn(begun(5, 1), 900, 90) });
+    assert.equal(reports.get(base.history!), undefined);
     const apart = saved(160, 25, { recipients: ['age1other'] });
     assert.deepEqual(rangesOf(catalogOf([base, apart], { logs: [log] })), ['100-200 at 10-30']);
   });
@@ -191,7 +190,7 @@ describe('the catalog of a described repository', () => {
     it('takes the furthest report on a history, from the lease or from the next record', () => {
       const next = begun(300, 60, { previous: reportOn(base, 250, 40) });
       const furthest = (index: number, minute: number) =>
-        findShipped(catalogOf([base, next], { shipped: reportOn(base, index, minute) }).contents, base.history!);
+        catalogOf([base, next], { shipped: reportOn(base, index, minute) }).reports.get(base.history!);
       assert.deepEqual(
         [furthest(249, 50), furthest(250, 50), furthest(250, 30), furthest(251, 30)],
         [reportOn(base, 250, 40), reportOn(base, 250, 50), reportOn(base, 250, 40), reportOn(base, 251, 30)],
