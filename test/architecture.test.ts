@@ -190,7 +190,7 @@ const WORDING_READERS: Readonly<Record<string, number>> = {
   'engine/products/etcd/live/etcd-maintenance.ts': 1,
   'engine/products/etcd/live/etcd-failures.ts': 4,
   'engine/products/etcd/live/membership.ts': 1,
-  'engine/products/hashicorp/live/consul-kv.ts': 2, // Consul
+  'engine/products/hashicorp/live/consul-kv.ts': 1, // Consul
   'engine/products/hashicorp/rehearsal/nomad.ts': 1, // Nomad's log
   'engine/system/typed-yaml.ts': 1, // js-yaml
   'engine/system/yaml-words.ts': 3, // js-yaml and zod

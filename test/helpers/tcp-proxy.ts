@@ -90,8 +90,11 @@ export class TcpProxy {
       });
       to.on('drain', () => this.isHolding || from.resume());
       from.on('error', () => to.destroy());
-      from.on('close', () => {
-        to.destroy();
+      from.on('close', (hadError) => {
+        // A server may close right after its answer, which is still on its way.
+        if (from === server && from.readableEnded && !hadError && this.delayMs > 0)
+          setTimeout(() => to.end(), this.delayMs);
+        else to.destroy();
         const at = this.pairs.indexOf(pair);
         if (at >= 0) this.pairs.splice(at, 1);
       });

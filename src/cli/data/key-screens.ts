@@ -24,16 +24,19 @@ export function redactObject(object: StoredObject | null, redaction: Redaction):
   return object !== null && redaction === 'all' ? { ...object, name: null } : object;
 }
 
+export type KeysRow = Omit<ListedKey, 'value'> & Partial<ShownValue>;
+
 export interface KeysData extends KeyUsage {
   product: string;
   index: number;
   /** Only for a repository. */
   asOf?: StateAsOf;
-  keys: (Omit<ListedKey, 'value'> & Partial<ShownValue>)[];
+  keys: Iterable<KeysRow>;
 }
 
-export function* keysLines(data: KeysData, style: Style): Lines {
-  const { keys, total, resources, namespaces } = data;
+/** @param keys What `data.keys` is made from. */
+export function* keysLines(data: KeysData, keys: readonly ListedKey[], style: Style): Lines {
+  const { total, resources, namespaces } = data;
   const history = `; history: ${counted(total.historyVersions, 'version')}, ${showSize(total.historyBytes)}`;
   const summary = `${counted(total.keys, 'key')}, ${showSize(total.bytes)}${total.historyVersions > 0 ? history : ''}`;
   yield* head(style, 'KEYS', summary, `${data.product} at entry ${data.index}`);
@@ -41,7 +44,7 @@ export function* keysLines(data: KeysData, style: Style): Lines {
     yield* [...paragraphs(style, [['shows', `the state as of ${describeStateAsOf(data.asOf)}`]]), ''];
   const hasObjects = keys.some(({ object }) => object !== null);
   if (keys.length > 0) {
-    yield* columns(keys, [
+    yield* columns(data.keys, [
       { header: 'REVISION', cell: ({ revision }) => revision, align: 'right' },
       { header: 'SIZE', cell: ({ bytes }) => showSize(bytes), align: 'right' },
       {
@@ -61,7 +64,7 @@ export function* keysLines(data: KeysData, style: Style): Lines {
 }
 
 function describeKey(
-  { key, lease, object, value }: Pick<KeysData['keys'][number], 'key' | 'lease' | 'object' | 'value'>,
+  { key, lease, object, value }: Pick<KeysRow, 'key' | 'lease' | 'object' | 'value'>,
   style: Style,
 ): string {
   const notes = [

@@ -59,7 +59,7 @@ show their result. Values are hidden unless you add --redact none.`;
       },
       readOptions(flags, this.progress),
     );
-    const history = (await HistoryReader.open(sources, selectKeys(flags, sources))).combine();
+    const history = (await HistoryReader.open(sources, selectKeys(flags, sources), { tail: flags.tail })).combine();
     const shown = history.changes.slice(-(flags.tail ?? Infinity));
     const times = findTimes(
       sources,
@@ -99,7 +99,12 @@ show their result. Values are hidden unless you add --redact none.`;
         ? [command('kv restore', [], { ...given, source: argv as string[], endpoint: placeholder('host:port') })]
         : [],
       *screen(style) {
-        yield* head(style, 'HISTORY', counted(history.changes.length, 'change'), sources.product.name);
+        yield* head(
+          style,
+          'HISTORY',
+          counted(history.changes.length + history.omitted, 'change'),
+          sources.product.name,
+        );
         if (shown.length > 0)
           yield* historyLines(
             rows(),

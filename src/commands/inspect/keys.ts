@@ -8,7 +8,7 @@ import {
   sourceArg,
   sourceFlags,
 } from '../../cli/data/flags.ts';
-import { type KeysData, keysLines, keyText, redactObject } from '../../cli/data/key-screens.ts';
+import { type KeysData, keysLines, type KeysRow, keyText, redactObject } from '../../cli/data/key-screens.ts';
 import { openFromFlags } from '../../cli/data/key-sources.ts';
 import { countFlag, givenFlags, profileFlag, textFlag } from '../../cli/flags/common.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
@@ -84,9 +84,20 @@ exits 3 if the key does not exist.`;
       scratch: flags.scratch,
     });
     const { decode } = flags;
-    const keys = listing.keys.map((row) =>
-      decode && row.value ? { ...row, value: decodeValue(decode, row.value) } : row,
-    );
+    const stored = isOneValue ? listing.keys[0]?.value?.read() : undefined;
+    const bytes = decode && stored ? decodeValue(decode, stored) : stored;
+    function* rows(): Generator<KeysRow> {
+      for (const { key, revision, bytes: size, lease, source, object, value } of listing.keys)
+        yield {
+          key: keyText(key, redact),
+          revision,
+          bytes: size,
+          lease,
+          source,
+          object: redactObject(object, redact),
+          ...(value && jsonValue(bytes ?? value.read())),
+        };
+    }
     const { total, prefixes, resources, namespaces } = listing.usage;
     const named = (group: KeyGroup): KeyGroup => ({ ...group, name: keyText(group.name, redact) });
     const data: KeysData = {
@@ -94,21 +105,21 @@ exits 3 if the key does not exist.`;
       index: listing.index,
       ...(sources.target && { asOf: sources.target.asOf }),
       total,
-      keys: keys.map(({ key, value, object, ...row }) => ({
-        key: keyText(key, redact),
-        ...row,
-        object: redactObject(object, redact),
-        ...(value && jsonValue(value)),
-      })),
+      keys: { [Symbol.iterator]: rows },
       prefixes: prefixes.map(named),
       resources,
       namespaces: namespaces.map(named),
     };
     const findings = [...sources.findings, ...listing.findings];
-    const answer = { data, findings, rows: () => data.keys };
+    const answer = { data, findings, rows };
     if (!isOneValue)
-      return { ...answer, screen: (style) => [...keysLines(data, style), ...findingLines(findings, style)] };
-    const bytes = keys[0]?.value;
+      return {
+        ...answer,
+        *screen(style) {
+          yield* keysLines(data, listing.keys, style);
+          yield* findingLines(findings, style);
+        },
+      };
     if (bytes === undefined)
       throw new CheckFailedError(`${args.source ?? flags.repo} has no key ${flags.value}`, 'It may have been deleted', {
         next: [

@@ -3,6 +3,7 @@ import type { Finding } from '../model/finding.ts';
 import type {
   ConditionalChange,
   KvAttributes,
+  KvHeld,
   KvEvent,
   KvRead,
   KvWatchOptions,
@@ -173,7 +174,12 @@ export interface KvAccess {
   delete(key: Uint8Array, options: CallTime): Promise<KvWritten>;
   cas(key: Uint8Array, expected: KvExpectation, value: Uint8Array, options: CallTime): Promise<KvSwapped>;
   get(key: Uint8Array, options: ReadOptions): Promise<KvRead & KvAttributes>;
-  /** Makes the changes in order. Returns the revision of each, or null if its key was at another revision. */
+  /** Reads up to 100 keys linearizably, in few round trips. It needs the same rights as `get` for each. */
+  getMany(keys: readonly Uint8Array[], options: CallTime): Promise<KvHeld[]>;
+  /**
+   * Makes up to 100 changes to different keys, in few round trips. Returns the revision of each, or null if its key was
+   * at another revision. If it fails, any of them may have been made.
+   */
   changeIf(changes: readonly ConditionalChange[], options: CallOptions): Promise<(number | null)[]>;
   put(key: Uint8Array, value: Uint8Array, options: CallOptions): Promise<KvPut>;
   /** Yields each change once, in order of revision, even if the leader or the connected member changes. */

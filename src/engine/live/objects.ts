@@ -1,7 +1,7 @@
 // Data that only its own server can read, such as secrets and jobs. It is read from a copy, and written to a cluster.
 import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
-import type { ConditionalChange, KvAttributes, KvFound } from '../model/kv.ts';
+import type { ConditionalChange, KvAttributes, KvFound, KvHeld } from '../model/kv.ts';
 import type { StateAsOf } from '../model/state-as-of.ts';
 
 export interface ObjectSelection {
@@ -54,6 +54,8 @@ export interface StampedValue extends KvFound {
 /** The calls with which keys are put back. */
 export interface KeyWriter {
   get(key: Uint8Array, options: ReadOptions): Promise<{ readonly found: StampedValue | null } & KvAttributes>;
+  /** As in `KvAccess`. Absent if the product can read only one key in a call. */
+  getMany?(keys: readonly Uint8Array[], options: CallTime): Promise<KvHeld[]>;
   /** Returns the revision of each change, or null if its key has changed meanwhile. */
   changeIf(changes: readonly ObjectChange[], options: CallTime): Promise<(number | null)[]>;
 }

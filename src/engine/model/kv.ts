@@ -63,6 +63,9 @@ export interface ConditionalChange {
   readonly keepsLease?: boolean;
 }
 
+/** What a cluster holds for a key. */
+export type KvHeld = Pick<KvRead, 'found'> & KvAttributes;
+
 /** What a product stores with a key besides its value. */
 export interface KvAttributes {
   readonly flags?: string | undefined;

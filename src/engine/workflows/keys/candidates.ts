@@ -1,5 +1,6 @@
-import type { Key, KeyRules, StoredObject } from '../../disk/keys.ts';
+import { AFTER_ALL_KEYS, type Key, type KeyRules, type StoredObject } from '../../disk/keys.ts';
 import { RefusedError } from '../../errors.ts';
+import { addToGroup, findFirst, groupBy } from '../../model/collections.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { confirmHistory } from './confirm.ts';
@@ -7,7 +8,7 @@ import { type History, HistoryReader, isInDoubt } from './history.ts';
 import type { KeySources, Selection } from './key-sources.ts';
 import type { KeyChange } from './ledger.ts';
 import type { ServerOptions } from './replayed-state.ts';
-import type { KeptValue } from './values.ts';
+import type { KeptValue } from '../../sites/paths/value-store.ts';
 
 /** The version of a key that would be put back. Moments count the entries and revisions that changed selected keys. */
 export interface Candidate {
@@ -23,6 +24,8 @@ export interface Candidate {
   /** When its deletion began, and when it was gone. Null if the sources do not show that. */
   doomedAt: number | null;
   deletedAt: number | null;
+  /** As in `KeyChange`. */
+  isOwnDelete?: true | undefined;
 }
 
 export interface CandidateOptions extends ServerOptions {
@@ -106,7 +109,8 @@ function noteChange(candidates: Map<Key, Candidate>, change: KeyChange, moment: 
   const earlier = candidates.get(key);
   const living = earlier?.deletedAt === null ? earlier : undefined;
   const object = (content?.value && rules.objects?.describe(key, content.value.read())) ?? null;
-  if (content === null && earlier !== undefined) earlier.deletedAt = moment;
+  if (content === null && earlier !== undefined)
+    [earlier.deletedAt, earlier.isOwnDelete] = [moment, change.isOwnDelete];
   // An object is marked before it is deleted, and with that mark it would be deleted again.
   else if (object?.deletedAt != null && living !== undefined) living.doomedAt ??= moment;
   else if (content !== null)
@@ -141,9 +145,7 @@ export function findDeletedEarlier(
   const together = new Map<number, Key[]>();
   const namespaces = new Map<string | null, number>();
   for (const candidate of lasting.filter((each) => endOf(each) < Infinity)) {
-    const keys = together.get(endOf(candidate)) ?? [];
-    keys.push(candidate.change.key);
-    together.set(endOf(candidate), keys);
+    if (candidate.isOwnDelete !== true) addToGroup(together, endOf(candidate), candidate.change.key);
     const place = rules.objects?.locate(candidate.change.key);
     const beganAt =
       candidate.doomedAt ?? (candidate.deletedAt === null && candidate.object?.deletedAt === null ? AFTER_SOURCES : 0);
@@ -154,15 +156,30 @@ export function findDeletedEarlier(
       (each) => endOf(each) < (namespaces.get(rules.objects?.locate(each.change.key)?.namespace ?? null) ?? 0),
     ),
   );
-  for (const [moment, keys] of together) {
-    if (keys.length < 2) continue;
-    const folder = keys.reduce(commonFolder);
-    const inside = lasting.filter(({ change }) => change.key.startsWith(folder));
-    if (inside.some((each) => each.createdAt < moment && endOf(each) > moment)) continue;
+  const sorted = lasting.toSorted((a, b) => (a.change.key < b.change.key ? -1 : 1));
+  const sweeps = [...together].filter(([, keys]) => keys.length > 1);
+  for (const [folder, own] of groupBy(sweeps, ([, keys]) => keys.reduce(commonFolder))) {
+    const [from, to] = [folder, folder + AFTER_ALL_KEYS].map((end) =>
+      findFirst(sorted, ({ change }) => change.key >= end),
+    );
+    const inside = sorted.slice(from, to);
+    const lives = inside.map((each) => ({ from: each.createdAt, to: endOf(each) }));
+    const emptiedAt = findLastEmpty(
+      own.map(([moment]) => moment),
+      lives,
+    );
     // Kubernetes deletes a namespace object by object, so for its keys only the rule above applies.
-    for (const each of inside) if (endOf(each) < moment && each.object === null) earlier.add(each);
+    for (const each of inside) if (endOf(each) < emptiedAt && each.object === null) earlier.add(each);
   }
   return earlier;
+}
+
+/** The last of the moments that lies within none of the lives, or 0. */
+function findLastEmpty(moments: readonly number[], lives: { from: number; to: number }[]): number {
+  lives.sort((a, b) => a.from - b.from).reduce((to, life) => (life.to = Math.max(to, life.to)), 0);
+  const isEmpty = (moment: number): boolean =>
+    (lives[findFirst(lives, ({ from }) => from >= moment) - 1]?.to ?? 0) <= moment;
+  return moments.filter(isEmpty).reduce((a, b) => Math.max(a, b), 0);
 }
 
 function commonFolder(a: Key, b: Key): Key {
@@ -177,7 +194,10 @@ export function orderCandidates(candidates: readonly Candidate[], rules: Pick<Ke
     ['namespace', 'definition', 'object', 'last'].indexOf(
       isLast ? 'last' : (rules.objects?.locate(change.key)?.role ?? 'object'),
     );
-  const sorted = candidates.toSorted((a, b) => rank(a) - rank(b) || (a.change.key < b.change.key ? -1 : 1));
+  const sorted = candidates
+    .map((candidate) => ({ candidate, rank: rank(candidate), key: candidate.change.key }))
+    .sort((a, b) => a.rank - b.rank || (a.key < b.key ? -1 : 1))
+    .map(({ candidate }) => candidate);
   const dependants = new Map(sorted.map(({ object }) => [object?.uid, [] as Candidate[]]));
   const missingOwners = new Map<Candidate, number>();
   for (const candidate of sorted) {

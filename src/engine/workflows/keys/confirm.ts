@@ -1,4 +1,5 @@
 // Settles the changes that only a log shows, with as little replay and as few snapshots as possible.
+import { findFirst } from '../../model/collections.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { describeRange } from '../../operations/replay/plan.ts';
@@ -96,7 +97,7 @@ function listBases(reader: HistoryReader): Base[] {
  */
 function planRuns({ stream, replayRules }: KeySources, bases: readonly Base[], doubts: readonly KeyChange[]): Run[] {
   const crossesBarrier = (from: LogIndex, to: LogIndex): boolean =>
-    barriers.some((barrier) => from < barrier && barrier <= to);
+    (barriers[findFirst(barriers, (barrier) => barrier > from)] ?? Infinity) <= to;
   const positions = [...new Set(doubts.map(({ position }) => position))].sort((a, b) => a - b);
   const barriers: LogIndex[] = [];
   for (const entry of stream.entries({ from: (positions[0] ?? 0) + 1, to: positions.at(-1) ?? 0 }))
@@ -104,7 +105,9 @@ function planRuns({ stream, replayRules }: KeySources, bases: readonly Base[], d
 
   const runs: Run[] = [];
   for (const position of positions) {
-    const base = bases.findLast(({ index, reach }) => index < position && position <= reach);
+    // The log leads at least as far from a later state as from an earlier one.
+    const last = bases[findFirst(bases, ({ index }) => index >= position) - 1];
+    const base = last !== undefined && position <= last.reach ? last : undefined;
     const run = runs.at(-1);
     const canReach =
       run?.base === undefined ? false : position <= Math.min(run.base.reach, run.base.index + RUN_ENTRIES);
@@ -125,7 +128,7 @@ async function addNextSnapshot(reader: HistoryReader, { changes }: History, doub
   const changedAt = new Map<KeyChange['key'], LogIndex>();
   for (const change of later.length === 0 || writes.size === 0 ? [] : changes.toReversed()) {
     const { key, position, outcome } = change;
-    const next = writes.has(change) ? later.find(({ index }) => index >= position) : undefined;
+    const next = writes.has(change) ? later[findFirst(later, ({ index }) => index >= position)] : undefined;
     if (
       next !== undefined &&
       (keepsVersions || next.index < (changedAt.get(key) ?? Infinity)) &&

@@ -11,7 +11,7 @@ import {
 } from '../../operations/rehearse/contained-copy.ts';
 import type { Candidate } from './candidates.ts';
 import { checkProduct, type Origin, type Target } from './target.ts';
-import { ValueStore } from './values.ts';
+import { ValueStore } from '../../sites/paths/value-store.ts';
 
 export interface CopyRequest extends ContainedCopyOptions {
   readonly selection: ObjectSelection;

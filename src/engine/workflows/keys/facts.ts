@@ -4,10 +4,12 @@ import { UsageError } from '../../errors.ts';
 import type { EntryRange } from '../../model/reading.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { type KeySources, overlaps, type Selection } from './key-sources.ts';
-import type { KeptValue, ValueStore } from './values.ts';
+import type { KeptValue, ValueStore } from '../../sites/paths/value-store.ts';
 
 /** Each takes about a kilobyte of memory until the command ends. */
-const MAX_FACTS = 1_000_000;
+export const MAX_FACTS = 1_000_000;
+/** Beyond this many, facts are first only counted, so that a refusal comes before they have filled the memory. */
+export const UNCOUNTED_FACTS = 100_000;
 
 export interface Content {
   /** Null if the sources do not show it. */
@@ -63,7 +65,6 @@ export function readRequests(
 ): Request[] {
   const { rules, states, stream, options } = sources;
   const isGuarded = states.length === 0 ? null : states.some(({ mayReject }) => mayReject);
-  const decode = rules.decodeRequests(isGuarded, options.keys);
   const select = (operations: readonly KeyOperation[], isOnSuccess: boolean): Operation[] =>
     operations
       .filter((operation) => isSelected(operation, selection))
@@ -71,6 +72,16 @@ export function readRequests(
         const value = 'value' in operation ? operation.value : undefined;
         return { ...operation, ...(value && { value: values.keep(value) }), isOnSuccess } as Operation;
       });
+  function refuseIfTooMany(): void {
+    const decodeAll = rules.decodeRequests(isGuarded, options.keys);
+    let count = 0;
+    for (const entry of stream.entries(range)) {
+      const { onSuccess = [], onFailure = [] } = decodeAll(entry) ?? {};
+      if ([...onSuccess, ...onFailure].some((operation) => isSelected(operation, selection))) refuseTooMany(++count);
+    }
+  }
+  const entries = Math.min(range.to ?? Infinity, stream.pieces.at(-1)?.last ?? 0) - (stream.pieces[0]?.first ?? 0) + 1;
+  const decode = rules.decodeRequests(isGuarded, options.keys);
   const requests: Request[] = [];
   let seenRevision = 0;
   for (const entry of stream.entries(range)) {
@@ -84,7 +95,8 @@ export function readRequests(
       each && 'value' in each ? { ...each, value: Buffer.from(each.value) } : each,
     );
     const { user, mayFail } = request;
-    refuseTooMany(requests.push({ index: entry.index, user, conditions, operations, mayFail, seenRevision }));
+    requests.push({ index: entry.index, user, conditions, operations, mayFail, seenRevision });
+    if (requests.length === UNCOUNTED_FACTS && entries > MAX_FACTS) refuseIfTooMany();
   }
   return requests;
 }
@@ -104,5 +116,8 @@ export function touches(operation: Operation, key: Key, lease: string | null): b
 
 export function refuseTooMany(count: number): void {
   if (count > MAX_FACTS)
-    throw new UsageError(`these keys have more than ${MAX_FACTS} changes`, 'Select fewer keys, with a longer --prefix');
+    throw new UsageError(
+      `these keys have more than ${MAX_FACTS} changes in one source`,
+      'Select fewer keys, with a longer --prefix',
+    );
 }

@@ -1,20 +1,33 @@
-import type { Key } from '../../disk/keys.ts';
+import type { Key, KeyRow } from '../../disk/keys.ts';
+import { addToGroup } from '../../model/collections.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { describeRange } from '../../operations/replay/plan.ts';
 import { otherHistory } from '../../operations/replay/proof.ts';
 import type { SnapshotSource } from '../../operations/replay/sources.ts';
+import type { Piece } from '../../operations/replay/stream.ts';
 import type { StoredSnapshot } from '../repository/fetch-timeline.ts';
 import { alignVersions } from './align.ts';
-import { readRequests, refuseTooMany, type Request, toVersion, type Version } from './facts.ts';
+import {
+  MAX_FACTS,
+  readRequests,
+  refuseTooMany,
+  type Request,
+  toVersion,
+  UNCOUNTED_FACTS,
+  type Version,
+} from './facts.ts';
 import { type KeySources, type KeyState, openSnapshotState, type Selection, skipState } from './key-sources.ts';
 import { type KeyChange, Ledger } from './ledger.ts';
 import { dropRepeats } from './repeats.ts';
-import { ValueStore } from './values.ts';
+import { TailFilter, Touched } from './touched.ts';
+import { ValueStore } from '../../sites/paths/value-store.ts';
 
 export interface History {
   /** In the order in which they happened. */
   readonly changes: readonly KeyChange[];
+  /** With `tail`, the number of earlier changes that `changes` lacks. */
+  readonly omitted: number;
   readonly findings: readonly Finding[];
 }
 
@@ -25,6 +38,13 @@ export interface ReadState {
   readonly live: ReadonlyMap<Key, Version>;
 }
 
+export interface HistoryOptions {
+  /** Only so many of the last changes are wanted. No state may be added later. */
+  readonly tail?: number | undefined;
+  /** A state with more selected rows is read again after they have been counted. */
+  readonly uncounted?: number;
+}
+
 /** Collects all that the sources hold about the selected keys. Further states can be added later. */
 export class HistoryReader {
   private readonly values = new ValueStore();
@@ -32,20 +52,33 @@ export class HistoryReader {
   private readonly findings: Finding[] = [];
   private readonly taken = new Set<StoredSnapshot>();
   private requests: readonly Request[] = [];
+  private omitted = 0;
 
   private constructor(
     readonly sources: KeySources,
     private readonly selection: Selection,
+    private readonly uncounted: number,
   ) {}
 
   /** Of the later snapshots in a repository, it reads only those to which no log leads. */
-  static async open(sources: KeySources, selection: Selection): Promise<HistoryReader> {
+  static async open(sources: KeySources, selection: Selection, options: HistoryOptions = {}): Promise<HistoryReader> {
     const { states, stream, repository } = sources;
-    const reader = new HistoryReader(sources, selection);
-    for (const state of states) await reader.addState(state);
-    for (const stored of repository?.later ?? []) {
+    const { tail, uncounted = UNCOUNTED_FACTS } = options;
+    const reader = new HistoryReader(sources, selection, uncounted);
+    const later = repository?.later ?? [];
+    const leadsTo = (state: KeyState, { index }: StoredSnapshot): boolean =>
+      state.index <= index && stream.reachFrom(state.index) >= index;
+    const isSole = (state: KeyState): boolean =>
+      states.length === 1 && !('salvage' in state) && later.every((stored) => leadsTo(state, stored));
+    for (const state of states)
+      if (tail !== undefined && isSole(state)) {
+        reader.requests = readRequests(sources, selection, { from: 1 }, reader.values);
+        await reader.addState(state, new TailFilter(new Touched(reader.requests), tail));
+        if (reader.states.length > 0) return reader;
+      } else await reader.addState(state);
+    for (const stored of later) {
       const { index } = stored;
-      if (reader.states.some(({ state }) => state.index <= index && stream.reachFrom(state.index) >= index)) continue;
+      if (reader.states.some(({ state }) => leadsTo(state, stored))) continue;
       await reader.addStored(stored);
       // No replay can begin with a snapshot that no log follows.
       if (stream.pieceAt(index + 1) === undefined) stored.discard();
@@ -55,18 +88,34 @@ export class HistoryReader {
     return reader;
   }
 
-  async addState(state: KeyState): Promise<void> {
-    const { selection, values } = this;
+  async addState(state: KeyState, filter?: TailFilter): Promise<void> {
+    const { selection, values, uncounted } = this;
     const [versions, live] = [[] as Version[], new Map<Key, Version>()];
+    const read = async (visit: (row: KeyRow) => unknown): Promise<void> =>
+      state.read(selection.prefix, (row) => void (selection.has(row.key) && visit(row)));
+    function keep(row: KeyRow): void {
+      const version = toVersion(row, state.label, state.index, values);
+      refuseTooMany(versions.push(version));
+      if (row.isLive) live.set(row.key, version);
+    }
     try {
-      await state.read(selection.prefix, (row) => {
-        if (!selection.has(row.key)) return;
-        const version = toVersion(row, state.label, state.index, values);
-        refuseTooMany(versions.push(version));
-        if (row.isLive) live.set(row.key, version);
+      let count = 0;
+      await read((row) => {
+        if (++count <= uncounted) keep(row);
+        if (filter === undefined) refuseTooMany(count);
+        else filter.note(row);
       });
+      if (count > uncounted) {
+        versions.length = 0;
+        live.clear();
+        const isNeeded = (row: KeyRow): boolean => filter?.needs(row) ?? true;
+        let needed = 0;
+        if (count > MAX_FACTS) await read((row) => isNeeded(row) && refuseTooMany(++needed));
+        await read((row) => (isNeeded(row) ? keep(row) : this.omitted++));
+      }
       this.states.push({ state, versions, live });
     } catch (error) {
+      this.omitted = 0;
       this.findings.push(skipState(state, error));
     }
   }
@@ -102,6 +151,7 @@ export class HistoryReader {
     const { changes } = followKeys(sources, { selection, states, requests, values });
     return {
       changes: dropRepeats(changes),
+      omitted: this.omitted,
       findings: [...this.findings, ...warnOfGaps(sources, states[0]?.state.index)],
     };
   }
@@ -144,23 +194,32 @@ export function followKeys(
   const { selection, states, requests, values } = facts;
   const ledger = new Ledger(sources.rules, selection, values, beginsEmpty(sources));
   const fullyStored = states.flatMap((state) => placeVersions(state, requests, sources));
-  const written = new Map(requests.map(({ index }) => [index, [] as Version[]]));
-  const steps: { position: number; take: () => void }[] = requests.map((request) => {
+  const [logged, written] = [new Set(requests.map(({ index }) => index)), new Map<LogIndex, Version[]>()];
+  const unlogged: Version[] = [];
+  for (const version of mergeVersions(states))
+    if (version.index !== null && logged.has(version.index)) addToGroup(written, version.index, version);
+    else unlogged.push(version);
+  const labels = new Map(sources.stream.pieces.map((piece) => [piece, `log of ${piece.source.label}`]));
+  function addRequest(request: Request): void {
     const { index } = request;
-    const source = `log of ${sources.stream.pieceAt(index)?.source.label}`;
+    const source = labels.get(sources.stream.pieceAt(index) as Piece) ?? 'log';
     const isAllStored = fullyStored.some(({ from, to }) => from <= index && index <= to);
-    return { position: index, take: () => ledger.addRequest(request, source, written.get(index) ?? [], isAllStored) };
-  });
-  for (const version of mergeVersions(states)) {
-    const ofRequest = written.get(version.index ?? 0);
-    if (ofRequest === undefined) steps.push({ position: version.position, take: () => ledger.addVersion(version) });
-    else ofRequest.push(version);
+    ledger.addRequest(request, source, written.get(index) ?? [], isAllStored);
   }
-  for (const { to } of findGaps(sources, 0)) steps.push({ position: to, take: () => ledger.noteGap() });
-  for (const { state, live } of states)
-    steps.push({ position: state.index, take: () => ledger.settle(live, state.label, state.index) });
-  // Steps at the same position keep the order in which they were added.
-  for (const { take } of steps.sort((a, b) => a.position - b.position)) take();
+  const steps = [
+    ...findGaps(sources, 0).map(({ to }) => ({ position: to, take: () => ledger.noteGap() })),
+    ...states.map(({ state: { index, label }, live }) => ({
+      position: index,
+      take: () => ledger.settle(live, label, index),
+    })),
+  ];
+  const positionOf = (fact: Request | Version | (typeof steps)[number]): number =>
+    'position' in fact ? fact.position : fact.index;
+  // Facts at the same position keep this order.
+  for (const fact of [...requests, ...unlogged, ...steps].sort((a, b) => positionOf(a) - positionOf(b)))
+    if ('take' in fact) fact.take();
+    else if ('operations' in fact) addRequest(fact);
+    else ledger.addVersion(fact);
   return ledger;
 }
 

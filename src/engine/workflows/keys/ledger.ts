@@ -1,8 +1,9 @@
 import type { Key, KeyCondition, KeyRules } from '../../disk/keys.ts';
 import type { LogIndex } from '../../model/raft.ts';
-import { type Content, type Operation, type Request, touches, type Version } from './facts.ts';
+import { type Content, type Operation, type Request, type Version } from './facts.ts';
 import type { Selection } from './key-sources.ts';
-import { digestValue, type KeptValue, type ValueStore } from './values.ts';
+import { SortedKeys } from './sorted-keys.ts';
+import { digestValue, type KeptValue, type ValueStore } from '../../sites/paths/value-store.ts';
 
 /**
  * - `stored`: a snapshot or a member's state holds the result.
@@ -19,6 +20,8 @@ export interface KeyChange extends Omit<Version, 'revision'> {
   outcome: Outcome;
   /** Set for the delete of a range whose keys are not known. `key` is then its start. */
   readonly end?: Key;
+  /** Set for a delete on the condition of its key's revision, as in the undo of `kv restore`. It was meant for that key alone. */
+  isOwnDelete?: true;
 }
 
 /** The newest change of a key that may have taken effect. */
@@ -35,6 +38,8 @@ export class Ledger {
   readonly changes: KeyChange[] = [];
   private readonly held = new Map<Key, Held>();
   private readonly leased = new Map<string, Set<Key>>();
+  /** Has every key that may exist. It is built for the first delete of a range. */
+  private sorted: SortedKeys | undefined;
 
   /** @param knowsAllKeys Whether a key that has not been seen is known not to exist. */
   constructor(
@@ -61,7 +66,7 @@ export class Ledger {
       held.isCurrent = true;
       if (version !== undefined && change.outcome !== 'stored') {
         change.outcome = 'no-effect';
-        this.held.set(key, { change: { ...version, user: null, outcome: 'stored' }, isCurrent: true });
+        this.replace({ ...version, user: null, outcome: 'stored' });
       } else if (version === undefined && change.content !== null)
         this.hold({ key, content: null, revision: null, index: null, position, source, user: null, outcome: 'stored' });
       else if (change.outcome === 'unproven') change.outcome = 'applied';
@@ -81,6 +86,7 @@ export class Ledger {
   addRequest(request: Request, source: string, stored: readonly Version[], isAllStored: boolean): void {
     const { index, user, conditions, operations, mayFail, seenRevision } = request;
     const holds = allHold(conditions.map((condition) => this.evaluate(condition)));
+    const earlier = this.changes.length;
     const storedKeys = new Set(stored.map(({ key }) => key));
     const [only = null] = conditions.length === 1 && !mayFail ? conditions : [];
     const facts = { index, position: index, source, user, revision: this.rules.isRevisionIndex ? index : null };
@@ -104,22 +110,37 @@ export class Ledger {
       }
     }
     for (const version of stored) this.addVersion(version, user);
+    if (conditions.length > 1) markOwnDeletes(this.changes.slice(earlier), request);
   }
 
   private hold(change: KeyChange, attempt?: Held['attempt']): void {
     this.changes.push(change);
-    this.held.set(change.key, { change, isCurrent: true, attempt });
+    this.replace(change, attempt);
     const lease = change.content?.lease ?? null;
     if (lease !== null) this.leased.set(lease, (this.leased.get(lease) ?? new Set<Key>()).add(change.key));
   }
 
+  private replace(change: KeyChange, attempt?: Held['attempt']): void {
+    this.held.set(change.key, { change, isCurrent: true, attempt });
+    if (mayExist(change)) this.sorted?.add(change.key);
+  }
+
+  /** In byte order. */
   private findKeys(operation: Operation): Key[] {
-    if (operation.kind !== 'end-lease' && !('end' in operation)) return [operation.key];
-    const candidates = operation.kind === 'end-lease' ? (this.leased.get(operation.lease) ?? []) : this.held.keys();
-    return [...candidates].filter((key) => {
-      const { content = null, outcome } = this.held.get(key)?.change ?? {};
-      return (content !== null || outcome === 'unproven') && touches(operation, key, content?.lease ?? null);
-    });
+    if (operation.kind === 'end-lease')
+      return [...(this.leased.get(operation.lease) ?? [])]
+        .filter((key) => this.held.get(key)?.change.content?.lease === operation.lease)
+        .sort();
+    if (operation.kind !== 'delete' || operation.end === undefined) return [operation.key];
+    if (this.sorted === undefined) {
+      this.sorted = new SortedKeys();
+      for (const key of this.held.keys()) this.sorted.add(key);
+    }
+    const inRange = this.sorted.take(operation.key, operation.end);
+    const found = inRange.filter((key) => mayExist((this.held.get(key) as Held).change));
+    // The delete may fail, so they stay until the next one finds them gone.
+    for (const key of found) this.sorted.add(key);
+    return found;
   }
 
   /** Returns null if the key does not exist, and undefined if its content is not known. */
@@ -168,6 +189,16 @@ export class Ledger {
     const known = this.knownContent(condition.key);
     return known === undefined ? null : holdsFor(condition, known, held?.change.revision ?? null);
   }
+}
+
+function markOwnDeletes(changes: readonly KeyChange[], { conditions, operations }: Request): void {
+  if (operations.some((operation) => 'end' in operation)) return;
+  const checked = new Set(conditions.flatMap((each) => (each !== null && 'revision' in each ? each.key : [])));
+  for (const change of changes) if (change.content === null && checked.has(change.key)) change.isOwnDelete = true;
+}
+
+function mayExist({ content, outcome }: KeyChange): boolean {
+  return content !== null || outcome === 'unproven';
 }
 
 /** @param known The content of the key, or null if it does not exist. */

@@ -2,12 +2,13 @@ import type { Key, KeyRow, KeyRules, StoredObject } from '../../disk/keys.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { counted } from '../../model/measure-words.ts';
 import type { LogIndex } from '../../model/raft.ts';
-import { readRequests, sourceOf, touches, toVersion, type Version } from './facts.ts';
+import { readRequests, sourceOf, toVersion, type Version } from './facts.ts';
 import { followKeys, isInDoubt, warnOfGaps } from './history.ts';
 import type { KeySources, KeyState, Selection } from './key-sources.ts';
 import { type ServerOptions, withReplayedState } from './replayed-state.ts';
+import { Touched } from './touched.ts';
 import { type KeyUsage, UsageCounter } from './usage.ts';
-import { ValueStore } from './values.ts';
+import { type KeptValue, ValueStore } from '../../sites/paths/value-store.ts';
 
 export interface ListedKey {
   readonly key: Key;
@@ -18,7 +19,7 @@ export interface ListedKey {
   readonly source: string;
   readonly object: StoredObject | null;
   /** Only with `withValues`. */
-  readonly value?: Buffer;
+  readonly value?: KeptValue;
 }
 
 export interface KeyListing {
@@ -68,25 +69,14 @@ async function listState(
   const last = sources.target?.until ?? Math.max(state?.index ?? 0, sources.stream.pieces.at(-1)?.last ?? 0);
   const values = new ValueStore();
   const requests = readRequests(sources, selection, { from: (state?.index ?? 0) + 1, to: last }, values);
-  const operations = requests.flatMap((request) => request.operations);
-  const named = new Set(
-    [...operations, ...requests.flatMap(({ conditions }) => conditions)].flatMap((each) =>
-      each && 'key' in each ? [each.key] : [],
-    ),
-  );
-  const ranges = operations.filter((operation) => 'end' in operation);
-  const leases = new Set(operations.flatMap((operation) => (operation.kind === 'end-lease' ? [operation.lease] : [])));
-  const isTouched = (row: KeyRow): boolean =>
-    named.has(row.key) ||
-    ranges.some((range) => touches(range, row.key, null)) ||
-    (leases.size > 0 && leases.has(row.content()?.lease ?? ''));
+  const touched = new Touched(requests);
 
   const usage = new UsageCounter(sources.rules, selection.prefix, options.depth);
   const first = new FirstKeys(sources.rules, options);
   const live = new Map<Key, Version>();
   await state?.read(selection.prefix, (row) => {
     if (!selection.has(row.key)) return;
-    if (row.isLive && requests.length > 0 && isTouched(row))
+    if (row.isLive && requests.length > 0 && touched.has(row))
       return void live.set(row.key, toVersion(row, state.label, state.index, values));
     usage.add(row);
     if (row.isLive) first.add(row, sourceOf(row, state.label));
@@ -124,6 +114,7 @@ async function listState(
 /** Keeps the lowest keys of an unsorted stream. */
 class FirstKeys {
   private readonly keys: ListedKey[] = [];
+  private readonly values = new ValueStore();
   private highest: Key | null = null;
 
   constructor(
@@ -145,7 +136,7 @@ class FirstKeys {
       lease,
       source,
       object,
-      ...(withValues && { value: Buffer.from(value) }),
+      ...(withValues && { value: this.values.keep(value) }),
     });
     if (this.keys.length >= 2 * limit) this.highest = this.finish().at(-1)?.key ?? null;
   }

@@ -3,16 +3,14 @@ import type { ObjectAccess, ObjectPlace } from '../../live/objects.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
 import { inParallel } from '../../system/parallel.ts';
+import { inBatches, readKeys } from './batches.ts';
 import { type Candidate, findDeletedEarlier, orderCandidates } from './candidates.ts';
 import type { Intent, PutBackJournal } from './journal.ts';
-import { CALL_MS, type CurrentKey, keyName, readKey, READS_AT_ONCE, type Target } from './target.ts';
-import { digestValue, type KeptValue, ValueStore } from './values.ts';
+import { CALL_MS, type CurrentKey, keyName, READS_AT_ONCE, type Target } from './target.ts';
+import { digestValue, type KeptValue, ValueStore } from '../../sites/paths/value-store.ts';
 import { RefusedError } from '../../errors.ts';
 import { sleep } from '../../system/wait.ts';
 
-/** By default, etcd takes 128 operations and 1.5 MiB in one transaction. */
-const BATCH_KEYS = 100;
-const BATCH_BYTES = 1 << 20;
 const WAVE_PAUSE_MS = 2000;
 /** The controllers of Kubernetes react within moments, except for that of namespaces, which waits five seconds. */
 const SETTLE_MS = 6000;
@@ -75,10 +73,8 @@ export async function planPutBack(
   const absent = new Set<Candidate>();
   const terminating: string[] = [];
   const missing = await findMissingPlaces(places, target);
-  async function planKey(candidate: Candidate): Promise<PlannedKey> {
+  async function planKey([candidate, current]: readonly [Candidate, CurrentKey]): Promise<PlannedKey> {
     const { key } = candidate.change;
-    if (missing.keys.has(key)) return { candidate, action: 'no-place' };
-    const current = await readKey(target, key);
     const { found, flags } = current;
     const action = chooseAction(candidate, current, choices);
     if (found === null) absent.add(candidate);
@@ -94,11 +90,14 @@ export async function planPutBack(
       replaced: { revision: found.revision, value: values.keep(found.value), flags, isKept },
     };
   }
-  const keys: PlannedKey[] = [];
-  for await (const planned of inParallel(orderCandidates(candidates, rules), READS_AT_ONCE, planKey)) {
-    keys.push(planned);
-    target.progress?.(0, 0, `${keys.length} of ${candidates.length} keys compared`);
+  const ordered = orderCandidates(candidates, rules);
+  const placed = ordered.filter(({ change }) => !missing.keys.has(change.key));
+  const compared = new Map<Candidate, PlannedKey>();
+  for await (const planned of inParallel(readKeys(target, placed, describeCandidate), READS_AT_ONCE, planKey)) {
+    compared.set(planned.candidate, planned);
+    target.progress?.(0, 0, `${compared.size} of ${placed.length} keys compared`);
   }
+  const keys = ordered.map((candidate): PlannedKey => compared.get(candidate) ?? { candidate, action: 'no-place' });
   const earlier = choices.include.includes('deleted-earlier')
     ? new Set()
     : findDeletedEarlier(candidates, absent, rules);
@@ -115,6 +114,10 @@ export async function planPutBack(
   const effects =
     target.objects === null ? warnOfControllers(keys) : await reviewObjects(keys, target.objects, choices);
   return { keys, findings: [...missing.findings, ...effects] };
+}
+
+function describeCandidate({ change: { key, content } }: Candidate) {
+  return { key, bytes: content?.value?.bytes };
 }
 
 async function findMissingPlaces(places: readonly ObjectPlace[], { objects }: Target) {
@@ -208,15 +211,13 @@ export async function markGone(
     target.progress?.(0, 0, 'waiting for the controllers to react');
     await sleep(SETTLE_MS);
   }
-  async function check(planned: PlannedKey): Promise<void> {
+  let done = 0;
+  for await (const [planned, { found }] of readKeys(target, written, ({ candidate }) => describeCandidate(candidate))) {
     const { change, object } = planned.candidate;
-    const { found } = await readKey(target, change.key);
     const now = found && object && objects?.describe(change.key, found.value);
     if (found === null || (now && (now.deletedAt !== null || now.uid !== object?.uid))) planned.action = 'gone';
-  }
-  let done = 0;
-  for await (const _ of inParallel(written, READS_AT_ONCE, check))
     target.progress?.(0, 0, `${++done} of ${written.length} keys read again`);
+  }
 }
 
 /**
@@ -239,11 +240,8 @@ function splitIntoWaves(ordered: readonly PlannedKey[]): PlannedKey[][] {
 async function writeKeys(due: readonly PlannedKey[], target: Target, journal: PutBackJournal): Promise<void> {
   const sizeOf = ({ candidate: { change } }: PlannedKey): number =>
     2 * change.key.length + (change.content?.value?.bytes ?? 0);
-  for (let done = 0; done < due.length;) {
-    let bytes = 0;
-    const batch = due
-      .slice(done, done + BATCH_KEYS)
-      .filter((each, at) => (bytes += sizeOf(each)) <= BATCH_BYTES || at === 0);
+  let done = 0;
+  for await (const batch of inBatches(due, sizeOf)) {
     await journal.begin(batch.map(toIntent));
     const changes = batch.map(({ candidate: { change, attachment }, replaced }) => ({
       key: keyToBytes(change.key),

@@ -12,7 +12,9 @@ export function dropRepeats(changes: readonly KeyChange[]): KeyChange[] {
   function close(key: Key): void {
     const { logged = [], unlinked = [] } = open.get(key) ?? {};
     open.delete(key);
+    const digests = new Set(unlinked.length === 0 ? [] : logged.map(({ content }) => content?.value?.digest));
     for (let count = Math.min(logged.length, unlinked.length); count > 0; count--) {
+      if (!digests.has(unlinked[count - 1]?.content?.value?.digest)) continue;
       const matched = matchEnd(logged, unlinked, count);
       if (matched === null) continue;
       for (const request of matched) request.outcome = 'applied';

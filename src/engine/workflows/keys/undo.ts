@@ -1,16 +1,24 @@
 // Takes back the writes that a journal of `kv restore` records.
 import { type Key, keyToBytes } from '../../disk/keys.ts';
-import { InspectorError, PartialError } from '../../errors.ts';
-import type { StampedValue } from '../../live/objects.ts';
+import { InspectorError, PartialError, UnreachableError } from '../../errors.ts';
+import { unlessFailed } from '../../live/failures.ts';
+import type { ObjectChange, StampedValue } from '../../live/objects.ts';
 import type { Command } from '../../model/command.ts';
 import type { Finding } from '../../model/finding.ts';
 import { inParallel } from '../../system/parallel.ts';
+import { inBatches, readKeys } from './batches.ts';
 import type { PutBackJournal, RecordedWrite } from './journal.ts';
-import { CALL_MS, keyName, readKey, READS_AT_ONCE, type Target } from './target.ts';
-import { digestValue } from './values.ts';
+import { CALL_MS, type CurrentKey, keyName, readKey, READS_AT_ONCE, type Target } from './target.ts';
+import { digestValue } from '../../sites/paths/value-store.ts';
 
 /** Only `delete` and `revert` change the cluster. docs/guide/5-get-data-back.md explains the others. */
 export type UndoAction = 'delete' | 'revert' | 'undone' | 'changed' | 'unverified' | 'version-gone';
+
+interface Step {
+  readonly key: Key;
+  action: UndoAction;
+  readonly change?: ObjectChange;
+}
 
 /**
  * Takes back the last write first. Without `act`, it only reports what it would do.
@@ -20,9 +28,8 @@ export async function undoPutBack(journal: PutBackJournal, target: Target, act: 
   let hasChanged = false;
   const keys: { key: Key; action: UndoAction }[] = [];
   const findings: Finding[] = [];
-  async function undo(write: RecordedWrite): Promise<{ key: Key; action: UndoAction }> {
+  async function plan(write: RecordedWrite, { found }: CurrentKey): Promise<Step> {
     const { key, replaced } = write;
-    const { found } = await readKey(target, key);
     const value = await readReplaced(write, target);
     const action = chooseUndo(write, found, value);
     if (found === null || value === undefined || (action !== 'delete' && action !== 'revert')) return { key, action };
@@ -30,15 +37,43 @@ export async function undoPutBack(journal: PutBackJournal, target: Target, act: 
     if (!act) return { key, action };
     const flags = replaced !== null && 'value' in replaced ? replaced.flags : undefined;
     const change = { key: keyToBytes(key), revision: found.revision, expected: found.value, value, flags };
-    const [revision] = await target.kv.changeIf([change], { timeoutMs: CALL_MS });
-    hasChanged ||= revision !== null;
-    return { key, action: revision === null ? 'changed' : action };
+    return { key, action, change };
+  }
+  async function take(steps: readonly Step[]): Promise<readonly Step[]> {
+    const due = steps.filter(({ change }) => change !== undefined);
+    const changes = due.flatMap(({ change }) => change ?? []);
+    if (changes.length === 0) return steps;
+    const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS }).catch(async (error: unknown) => {
+      hasChanged ||= changes.length > 1 && (error instanceof UnreachableError || !(await isUnchanged(changes, target)));
+      throw error;
+    });
+    for (const [at, step] of due.entries())
+      if (revisions[at] === null) step.action = 'changed';
+      else hasChanged = true;
+    return steps;
   }
   const writes = (await journal.writes()).toReversed();
+  // Among plain keys, the dependants of a Kubernetes object have to go before it or with it, so one batch follows another.
+  const taken =
+    target.objects === null
+      ? inParallel(
+          inBatches(
+            inParallel(
+              readKeys(target, writes, ({ key }) => ({ key })),
+              1,
+              (read) => plan(...read),
+            ),
+            sizeOf,
+          ),
+          1,
+          take,
+        )
+      : inParallel(writes, READS_AT_ONCE, async (write) => take([await plan(write, await readKey(target, write.key))]));
   try {
-    // Among plain keys, the dependants of a Kubernetes object have to go before it.
-    for await (const result of inParallel(writes, target.objects === null ? 1 : READS_AT_ONCE, undo))
-      target.progress?.(0, 0, `${keys.push(result)} of ${writes.length} keys`);
+    for await (const steps of taken) {
+      for (const { key, action } of steps) keys.push({ key, action });
+      target.progress?.(0, 0, `${keys.length} of ${writes.length} keys`);
+    }
   } catch (error) {
     if (!hasChanged || !(error instanceof InspectorError)) throw error;
     throw new PartialError(`only some keys were undone: ${error.message}`, error.hint, {
@@ -47,6 +82,17 @@ export async function undoPutBack(journal: PutBackJournal, target: Target, act: 
     });
   }
   return { keys, findings };
+}
+
+function sizeOf({ key, change }: Step): number {
+  return 2 * key.length + Math.max(change?.value?.length ?? 0, change?.expected?.length ?? 0);
+}
+
+/** Whether a batch that has failed is known to have had no effect. */
+async function isUnchanged(changes: readonly ObjectChange[], { kv }: Target): Promise<boolean> {
+  const keys = changes.map(({ key }) => key);
+  const held = kv.getMany && (await unlessFailed(kv.getMany(keys, { timeoutMs: CALL_MS })));
+  return held?.every(({ found }, at) => found?.revision === changes[at]?.revision) === true;
 }
 
 /** Null if the key did not exist, and undefined if the cluster has lost the version that it was to keep. */

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { parseExactJson, sliceMember, writeExactJson } from '../../../../src/engine/formats/json/exact.ts';
 import { PutBackJournal } from '../../../../src/engine/workflows/keys/journal.ts';
 import { chooseUndo } from '../../../../src/engine/workflows/keys/undo.ts';
-import { digestValue, ValueStore } from '../../../../src/engine/workflows/keys/values.ts';
+import { digestValue, ValueStore } from '../../../../src/engine/sites/paths/value-store.ts';
 import { ROOT } from '../../../helpers/cli.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { skipUnlessLinux } from '../../../helpers/linux-only.ts';
@@ -96,16 +96,18 @@ describe('a value on its way back', () => {
     skipUnlessLinux(this, '/proc');
     const store = new ValueStore();
     store.keep(Buffer.alloc(32 << 20));
-    const values = [OURS, OURS, crypto.randomBytes(1001)];
+    // Each of the first two fills a block, which is written when the next one begins.
+    const large = Buffer.alloc(300_001, OURS);
+    const values = [large, large, crypto.randomBytes(1001)];
     const before = fs.readdirSync('/proc/self/fd').filter(isSpill);
     assert.deepEqual(
-      values.map((value) => store.keep(value)).map(({ read }) => read()),
+      values.map((value) => store.keep(value)).map((kept) => kept.read()),
       values,
     );
     const fd = fs.readdirSync('/proc/self/fd').find((each) => isSpill(each) && !before.includes(each));
     const spilled = fs.readFileSync(`/proc/self/fd/${fd}`);
-    assert.deepEqual([spilled.length, spilled.includes('pin')], [2 * OURS.length + 1001, false]);
-    assert.notDeepEqual(spilled.subarray(0, OURS.length), spilled.subarray(OURS.length, 2 * OURS.length));
+    assert.deepEqual([spilled.length, spilled.includes('pin')], [2 * large.length, false]);
+    assert.notDeepEqual(spilled.subarray(0, 64), spilled.subarray(large.length, large.length + 64));
   });
 });
 

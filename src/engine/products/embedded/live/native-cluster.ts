@@ -33,6 +33,7 @@ import { connectBy, OWN_CERTIFICATE_OVER } from './ask-endpoint.ts';
 import { DOWN_AFTER_MS, findLeadership, leaderView, mergeStatuses } from './merge-statuses.ts';
 import { commandText } from '../../../model/command.ts';
 import { sleep, waitUntil } from '../../../system/wait.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import { KvClient } from '../../../raft/client/kv-client.ts';
 import { changeIf } from './key-changes.ts';
 import type { RegistryCounts } from '../../../model/registry-counts.ts';
@@ -351,12 +352,15 @@ function nativeKv(client: RaftClient, traceparent?: string): KvAccess {
     delete: (key, { timeoutMs }) => callKv('delete', timeoutMs, () => kv.delete(key, { timeoutMs, traceparent })),
     cas: (key, expected, value, { timeoutMs }) =>
       callKv('cas', timeoutMs, () => kv.cas(key, expected, value, { timeoutMs, traceparent })),
-    async changeIf(changes, { timeoutMs }) {
-      const revisions: (number | null)[] = [];
-      for (const change of changes)
-        revisions.push(await callKv('cas', timeoutMs, () => changeIf(kv, change, { timeoutMs })));
-      return revisions;
-    },
+    // A range cannot begin at a key, so it could cover any number of others.
+    getMany: (keys, { timeoutMs }) =>
+      callKv(
+        'get',
+        timeoutMs,
+        () => settleAll(keys.map((key) => kv.get(key, { level: { kind: 'linearizable' }, timeoutMs }))),
+        null,
+      ),
+    changeIf: (changes, { timeoutMs }) => callKv('cas', timeoutMs, () => changeIf(kv, changes, { timeoutMs })),
     async *watch(options) {
       let { fromRevision } = options;
       while (!options.signal.aborted) {

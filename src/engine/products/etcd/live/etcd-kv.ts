@@ -1,10 +1,11 @@
-import { RefusedError, UsageError } from '../../../errors.ts';
+import { RefusedError, UnreachableError, UsageError } from '../../../errors.ts';
 import type { ReadOptions } from '../../../model/calls.ts';
 import type {
   ConditionalChange,
   KvAttributes,
   KvExpectation,
   KvFound,
+  KvHeld,
   KvRead,
   KvSwapped,
   KvWatchOptions,
@@ -29,7 +30,7 @@ const NO_OPERATION = { range: undefined, put: undefined, deleteRange: undefined 
 const EQUAL = 0;
 const TARGET = { modRevision: 2, value: 3 };
 
-/** Reads and writes single keys of an etcd cluster. Reads are linearizable, or served from the member's own state. */
+/** Reads and writes keys of an etcd cluster. Reads are linearizable, or served from the member's own state. */
 export class EtcdKv implements KvAccess {
   constructor(private readonly call: AnyCall) {}
 
@@ -57,12 +58,16 @@ export class EtcdKv implements KvAccess {
       { ...ONE, key, serializable },
       options,
     );
-    return {
-      found: foundIn(kvs),
-      index: header?.revision ?? 0,
-      leaderContactMs: null,
-      ...(Number(kvs[0]?.lease ?? 0) !== 0 && { isLeased: true }),
-    };
+    return { ...heldIn(kvs), index: header?.revision ?? 0, leaderContactMs: null };
+  }
+
+  /** A range would also cover the keys in between, which may be large, or not allowed to this user. */
+  async getMany(keys: readonly Uint8Array[], options: CallOptions): Promise<KvHeld[]> {
+    const success = keys.map((key) => ({ ...NO_OPERATION, range: { ...ONE, key } }));
+    const { responses } = await this.call('get', METHODS.readTxn, { compare: [], success, failure: [] }, options);
+    const ranges = responses.flatMap(({ range }) => range ?? []);
+    if (ranges.length !== keys.length) throw new UnreachableError('get: the answer lacks some keys', 'Run it again');
+    return ranges.map(({ kvs }) => heldIn(kvs));
   }
 
   async delete(key: Uint8Array, options: CallOptions): Promise<KvWritten> {
@@ -122,6 +127,10 @@ export class EtcdKv implements KvAccess {
   watch(_options: KvWatchOptions): AsyncIterable<never> {
     throw new UsageError('kv watch does not work with etcd', 'Watch with its own tool: etcdctl watch <key>');
   }
+}
+
+function heldIn(kvs: readonly KeyValue[]): KvHeld {
+  return { found: foundIn(kvs), ...(Number(kvs[0]?.lease ?? 0) !== 0 && { isLeased: true }) };
 }
 
 function foundIn([found]: readonly KeyValue[] = []): KvFound | null {

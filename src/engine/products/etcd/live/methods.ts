@@ -41,6 +41,8 @@ export const METHODS = {
   put: method('KV/Put', wire.PutRequest, wire.PutResponse, 'possible'),
   deleteRange: method('KV/DeleteRange', wire.DeleteRangeRequest, wire.DeleteRangeResponse, 'possible'),
   txn: method('KV/Txn', wire.TxnRequest, wire.TxnResponse, 'possible'),
+  /** For a transaction that holds only reads. It does not enter the log. */
+  readTxn: method('KV/Txn', wire.TxnRequest, wire.TxnResponse, 'none'),
   authenticate: method('Auth/Authenticate', wire.AuthenticateRequest, wire.AuthenticateResponse),
 } as const;
 
