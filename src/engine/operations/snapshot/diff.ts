@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { UnreadableError, UsageError } from '../../errors.ts';
 import type { Finding } from '../../model/finding.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
@@ -6,12 +5,9 @@ import { verifySnapshotPath } from './index.ts';
 import type { RecordSink, VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
 import { commandText } from '../../model/command.ts';
+import { RecordTable } from './record-table.ts';
 
-/** The most records of each snapshot that are held in memory. Larger snapshots are read once per share of the keys. */
-const MAX_RECORDS = 500_000;
-const MAX_SHARES = 4096;
-
-type DiffOptions = VerifyOptions & { maxChanges: number; maxRecords?: number };
+type DiffOptions = VerifyOptions & { maxChanges: number };
 
 export interface RecordChange {
   readonly type: string;
@@ -36,87 +32,35 @@ export interface SnapshotDiff {
   readonly findings: readonly Finding[];
 }
 
-/** Digests of the records whose keys fall into one share. */
-class Share implements RecordSink {
-  readonly digests = new Map<string, number>();
-  /** The share has too many records, and has to be split. */
-  isFull = false;
-
-  constructor(
-    private readonly shares: number,
-    private readonly share: number,
-    private readonly maxRecords: number,
-  ) {}
-
-  put(type: string, key: string, value: Uint8Array): void {
-    const name = `${type}\0${key}`;
-    if (this.isFull || this.isElsewhere(name)) return;
-    this.digests.set(name, createHash('sha256').update(value).digest().readUIntBE(0, 6));
-    if (this.digests.size > this.maxRecords) this.isFull = true;
-  }
-
-  delete(type: string, key: string): void {
-    this.digests.delete(`${type}\0${key}`);
-  }
-
-  private isElsewhere(name: string): boolean {
-    if (this.shares === 1) return false;
-    return createHash('sha256').update(name).digest().readUInt32BE(0) % this.shares !== this.share;
-  }
-}
-
 /**
- * Compares two snapshots of the same format record by record, and verifies both.
+ * Compares two snapshots of the same format record by record, and verifies both. Each is read once.
  * @throws {UsageError} When a path holds several snapshots, or the formats differ.
  * @throws {UnreadableError} When one is damaged.
  */
-export async function diffSnapshots(older: string, newer: string, options: DiffOptions): Promise<SnapshotDiff> {
-  const { maxRecords = MAX_RECORDS } = options;
-  for (let shares = 1; ; shares *= 8) {
-    const diff = await diffInShares(older, newer, shares, options);
-    if (diff !== null) return diff;
-    if (shares >= MAX_SHARES) throw new RangeError(`more than ${MAX_SHARES * maxRecords} records`);
-  }
-}
-
-/** Null when a share holds too many records. */
-async function diffInShares(
+export async function diffSnapshots(
   older: string,
   newer: string,
-  shares: number,
-  { maxChanges, maxRecords = MAX_RECORDS, ...options }: DiffOptions,
-): Promise<SnapshotDiff | null> {
+  { maxChanges, ...options }: DiffOptions,
+): Promise<SnapshotDiff> {
+  const table = new RecordTable();
+  const { report: first, findings: ofFirst } = await read(older, table.sinkFor('older'), options);
+  const { report: second, findings: ofSecond } = await read(newer, table.sinkFor('newer'), options);
+  if (first.format !== second.format)
+    throw new UsageError(
+      `${older} is ${first.format}, ${newer} is ${second.format}`,
+      'Compare two snapshots of one kind',
+    );
   const parts = new Map<string, ChangedPart>();
   const changes: RecordChange[] = [];
-  let reports: readonly SnapshotFileReport[] = [];
-  let findings: readonly Finding[] = [];
-  const note = (name: string, change: RecordChange['change'] | 'same'): void => {
-    const [type = '', key = ''] = name.split('\0');
+  table.compare((type, change, readKey) => {
     const part = parts.get(type) ?? { type, added: 0, changed: 0, removed: 0, same: 0 };
     parts.set(type, part);
     part[change] += 1;
-    if (change !== 'same') changes.push({ type, key, change });
+    if (change !== 'same') changes.push({ type, key: readKey(), change });
     // Sort and trim now and then, so that memory use does not grow.
     if (changes.length > 2 * maxChanges + 1000) changes.sort(byPlace).splice(maxChanges);
-  };
-  for (let share = 0; share < shares; share++) {
-    const [before, after] = [new Share(shares, share, maxRecords), new Share(shares, share, maxRecords)];
-    const [first, second] = [await read(older, before, options), await read(newer, after, options)];
-    if (before.isFull || after.isFull) return null;
-    reports = [first.report, second.report];
-    findings = [...first.findings, ...second.findings];
-    if (first.report.format !== second.report.format)
-      throw new UsageError(
-        `${older} is ${first.report.format}, ${newer} is ${second.report.format}`,
-        'Compare two snapshots of one kind',
-      );
-    for (const [name, digest] of after.digests) {
-      const was = before.digests.get(name);
-      note(name, was === undefined ? 'added' : was === digest ? 'same' : 'changed');
-    }
-    for (const name of before.digests.keys()) if (!after.digests.has(name)) note(name, 'removed');
-  }
-  const [first, second] = reports as [SnapshotFileReport, SnapshotFileReport];
+  });
+  const findings = [...ofFirst, ...ofSecond];
   if (parts.size === 0 && second.parts.length === 0)
     throw new UsageError(
       `${newer}: the content of ${second.format} cannot be told apart`,

@@ -42,15 +42,13 @@ describe('snapshot diff', () => {
   });
   after(() => fs.rmSync(root, { recursive: true, force: true }));
 
-  it('tells records that are new, gone or different, whatever fits into memory at a time', async () => {
+  it('tells records that are new, gone or different', async () => {
     const whole = await diffSnapshots(older, newer, { maxChanges: 10 });
     assert.deepEqual(whole.parts, [{ type: 'key', added: 1, changed: 1, removed: 0, same: 199 }]);
     assert.deepEqual(whole.changes, [
       { type: 'key', key: 'k7', change: 'changed' },
       { type: 'key', key: 'new', change: 'added' },
     ]);
-    const inShares = await diffSnapshots(older, newer, { maxChanges: 10, maxRecords: 20 });
-    assert.deepEqual([inShares.parts, inShares.changes], [whole.parts, whole.changes]);
     const back = await diffSnapshots(newer, older, { maxChanges: 1 });
     assert.deepEqual([back.parts[0]?.removed, back.changes.length], [1, 1]);
   });
