@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { InspectorError, UsageError } from '../../errors.ts';
 import { findObjectStoreScheme } from '../../model/repository-location.ts';
-import { type DrillFile, drillSchema, parseDrill } from './drill-file.ts';
+import { type DrillFile, drillSchema, parseDrill, MAX_DRILL_FILE_BYTES } from './drill-file.ts';
 import { MAX_RECORD_BYTES } from './history.ts';
 import { scenarioNamed, refuseEngine } from './scenarios/index.ts';
 import { NotTextError, readTextFile } from '../../system/text-file.ts';
@@ -57,15 +57,16 @@ export function openDrill(
 }
 
 function readDrill(file: string): string {
+  const mayBeRecord = file.endsWith('.json');
   let text: string;
   try {
-    text = readTextFile(file, MAX_RECORD_BYTES);
+    text = readTextFile(file, mayBeRecord ? MAX_RECORD_BYTES : MAX_DRILL_FILE_BYTES);
   } catch (error) {
     if (!(error instanceof InspectorError)) throw error;
     const hint = `Name a scenario or a drill file. List them: ${commandText('drill init')}`;
     throw new UsageError(error.message, error instanceof NotTextError ? error.hint : hint, { cause: error });
   }
-  return file.endsWith('.json') ? (recordedDrill(text) ?? text) : text;
+  return mayBeRecord ? (recordedDrill(text) ?? text) : text;
 }
 
 /** Extracts the drill file from the record of a run. Returns null if the text is not a record. */
