@@ -23,6 +23,9 @@ import { dropRepeats } from './repeats.ts';
 import { TailFilter, Touched } from './touched.ts';
 import { ValueStore } from '../../sites/paths/value-store.ts';
 
+/** With so few rows, holding them costs less than reading their state again. */
+const UNFILTERED_ROWS = 20_000;
+
 export interface History {
   /** In the order in which they happened. */
   readonly changes: readonly KeyChange[];
@@ -63,7 +66,7 @@ export class HistoryReader {
   /** Of the later snapshots in a repository, it reads only those to which no log leads. */
   static async open(sources: KeySources, selection: Selection, options: HistoryOptions = {}): Promise<HistoryReader> {
     const { states, stream, repository } = sources;
-    const { tail, uncounted = UNCOUNTED_FACTS } = options;
+    const { tail, uncounted = tail === undefined ? UNCOUNTED_FACTS : UNFILTERED_ROWS } = options;
     const reader = new HistoryReader(sources, selection, uncounted);
     const later = repository?.later ?? [];
     const leadsTo = (state: KeyState, { index }: StoredSnapshot): boolean =>
