@@ -17,8 +17,6 @@ import { flagsIn, type Values } from '../flags/common.ts';
 
 const SERVICE_ACCOUNT_TOKEN = '/var/run/secrets/kubernetes.io/serviceaccount/token';
 const MAX_JWT_BYTES = 64 << 10;
-/** A large snapshot takes hours on a slow link, so only silence ends a download early. */
-const DOWNLOAD = { timeoutMs: 12 * 3_600_000, silenceMs: 5 * 60_000 };
 const OPENING = { looks: true, showsHosts: true, avoidsHelpers: true };
 
 const vault = flagsIn('VAULT');
@@ -67,7 +65,7 @@ export async function openWatchedCluster(flags: Flags, local: LocalMember | unde
           reached: connection,
           hosts: hosts ?? (local && { servers: describeLocal(local) }) ?? null,
         },
-        { ...DOWNLOAD, scratch: flags.scratch },
+        { scratch: flags.scratch },
       ),
       servers: hosts?.servers.map((server) => ({ endpoint: hosts.access.endpoint(server), data: server.data })) ?? [],
       unusable: hosts?.unusable.map(({ error }) => error) ?? [],

@@ -63,6 +63,13 @@ export interface StateHash {
   readonly compactRevision?: number;
 }
 
+export interface DownloadWatch {
+  /** Ends the download. */
+  readonly signal: AbortSignal;
+  /** Is called when data has arrived that cannot be passed on yet. */
+  readonly onProgress: () => void;
+}
+
 /** A snapshot taken by a running member, and its file as a stream. */
 export interface SnapshotOffer {
   readonly id: string;
@@ -77,7 +84,8 @@ export interface SnapshotOffer {
   readonly isCurrent: boolean;
   /** The revision that the member had before it was requested, if the product has revisions. */
   readonly revision?: number;
-  chunks(): AsyncIterable<Uint8Array>;
+  /** The time limit of `takeSnapshot` does not apply to the bytes. Read them with `receiveSnapshot`, which watches them. */
+  chunks(watch?: DownloadWatch): AsyncIterable<Uint8Array>;
   /** Throws unless a download that ends at this revision is the state of the member. Absent if there is no doubt. */
   vouchFor?(revision: number | null): Promise<void>;
 }

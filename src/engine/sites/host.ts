@@ -146,7 +146,10 @@ export interface HostRunOptions {
   readonly output?: Writable;
   /** More output than this is an error; 1 MiB by default. */
   readonly maxBytes?: number;
-  /** There is no limit by default, since a lost connection is noticed without one. */
+  /**
+   * There is no limit by default, since a lost connection is noticed without one. With `output`, whose amount is not
+   * limited, the time begins again whenever some of it arrives.
+   */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }

@@ -184,12 +184,14 @@ export async function runScript(
   // One signal may end the scripts on all hosts.
   if (signal !== undefined) setMaxListeners(0, signal);
   signal?.addEventListener('abort', onAbort);
+  const limit =
+    timeoutMs === undefined ? undefined : afterPendingInput(timeoutMs, () => fail(tookTooLong(host, timeoutMs)));
   const timers = [
     afterPendingInput(call.startMs, () => {
       seen.isLate = seen.reached !== 'script';
       if (seen.isLate) stop();
     }),
-    timeoutMs === undefined ? undefined : afterPendingInput(timeoutMs, () => fail(tookTooLong(host, timeoutMs))),
+    limit,
   ];
 
   const noise = { stdout: '', stderr: '' };
@@ -197,6 +199,7 @@ export async function runScript(
     let isInside = false;
     for await (const part of splitAtMarks(child[name], id)) {
       if (typeof part !== 'string') {
+        if (name === 'stdout' && call.output !== undefined) limit?.refresh();
         if (isInside) yield part;
         else noise[name] = (noise[name] + part.toString()).slice(-MAX_WORDS_BYTES);
       } else if (part === 'shell' || part === 'script') {

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { PartialError, UnreachableError } from '../../errors.ts';
-import type { LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
+import type { DownloadWatch, LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import { printable } from '../../model/control-characters.ts';
 import type { Installation } from '../../model/host-rules.ts';
@@ -79,10 +79,10 @@ function fromOpenDatabase(offer: SnapshotOffer, open: OpenDatabase, access: Clus
     );
   return {
     ...offer,
-    async *chunks() {
+    async *chunks(watch) {
       const copy = path.join(scratchDirectory(), 'database');
       try {
-        yield* (await copyWhileQuiet(open, copy)) ? toSnapshot(fs.createReadStream(copy)) : offer.chunks();
+        yield* (await copyWhileQuiet(open, copy, watch)) ? toSnapshot(fs.createReadStream(copy)) : offer.chunks(watch);
       } finally {
         fs.rmSync(copy, { force: true });
       }
@@ -95,12 +95,17 @@ function fromOpenDatabase(offer: SnapshotOffer, open: OpenDatabase, access: Clus
 }
 
 /** Returns false if the server has written to the file during every attempt. */
-async function copyWhileQuiet({ server, link, viewpoint }: OpenDatabase, copy: string): Promise<boolean> {
+async function copyWhileQuiet(
+  { server, link, viewpoint }: OpenDatabase,
+  copy: string,
+  watch?: DownloadWatch,
+): Promise<boolean> {
   const script = shellScript('operations/snapshot/shell/read-open-database.sh');
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
     await sleep(COMMIT_MS);
     const output = fs.createWriteStream(copy, { mode: 0o600 });
-    const { code, stderr } = await viewpoint.run(script, [link], { output });
+    if (watch !== undefined) output.on('drain', watch.onProgress);
+    const { code, stderr } = await viewpoint.run(script, [link], { output, ...(watch && { signal: watch.signal }) });
     if (code === 0) return true;
     if (code !== CHANGED)
       throw new PartialError(

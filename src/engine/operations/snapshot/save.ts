@@ -1,20 +1,20 @@
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { SEE_MEMBERS } from '../../live/failures.ts';
 import { cannotWrite, linkNew, syncDirectory } from '../../system/new-file.ts';
 import { SnapshotFinder } from './find.ts';
 import { ENCRYPTED_CHECK, isWholeCopy, UNCONFIRMED } from '../../disk/snapshots/check-list.ts';
 import type { SnapshotOrigin } from '../../disk/snapshots/origin.ts';
-import { CorruptDataError, UnreachableError } from '../../errors.ts';
+import { CorruptDataError } from '../../errors.ts';
 import type { LiveCluster, SnapshotOffer } from '../../live/cluster.ts';
 import { type Finding, finding } from '../../model/finding.ts';
-import { showDuration, showSize } from '../../model/measure-words.ts';
+import { showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
 import { hashFile } from '../../system/tree.ts';
 import { Room } from '../../system/room.ts';
 import { verifySnapshotPath } from './index.ts';
+import { type ReceiveLimits, receiveSnapshot, SILENCE_MS } from './receive.ts';
 
 interface SavedFile {
   readonly path: string;
@@ -71,8 +71,6 @@ export async function withTime(chunks: AsyncIterable<Uint8Array>, takenAt: Date)
   return readers.reduce((stream, { addTime }) => addTime?.(stream, takenAt) ?? stream, chunks);
 }
 
-const TIMEOUT_MS = 5 * 60_000;
-
 export interface DownloadedSnapshot
   extends SavedFile, Pick<SnapshotOffer, 'id' | 'member' | 'memberName' | 'isCurrent' | 'revision'> {
   /** When its first bytes arrived. It holds no later write. */
@@ -83,13 +81,10 @@ export interface DownloadedSnapshot
 
 export type SnapshotSource = Pick<LiveCluster, 'takeSnapshot'>;
 
-interface DownloadOptions {
-  readonly timeoutMs?: number | undefined;
+interface DownloadOptions extends ReceiveLimits {
   readonly progress?: Progress;
   /** Also decodes every record, as a restore would. */
   readonly isThorough?: boolean;
-  /** Gives up if the cluster sends nothing for this long. The caller then has to close the connection. */
-  readonly silenceMs?: number;
   /** The name for messages, if `file` is a temporary one. */
   readonly shown?: string;
 }
@@ -100,14 +95,14 @@ export async function downloadSnapshot(
   file: string,
   options: DownloadOptions,
 ): Promise<DownloadedSnapshot> {
-  const { timeoutMs = TIMEOUT_MS, progress, isThorough = false, shown = file, silenceMs } = options;
-  const offer = await unlessSilent(cluster.takeSnapshot({ timeoutMs }), silenceMs);
+  const { timeoutMs, progress, isThorough = false, shown = file, silenceMs = SILENCE_MS } = options;
+  const offer = await cluster.takeSnapshot({ timeoutMs: timeoutMs ?? silenceMs });
   const { id, member, memberName = member, revision } = offer;
   let verified!: Pick<DownloadedSnapshot, 'report' | 'origin'>;
   let takenAtMs = 0;
   const saved = await saveStream(
     file,
-    await withTime(silenceMs === undefined ? offer.chunks() : readUnlessSilent(offer.chunks(), silenceMs), new Date()),
+    await withTime(receiveSnapshot(offer, options), new Date()),
     async (aside) => {
       verified = await checkDownload(aside, shown, offer, isThorough);
       if (offer.isCurrent && !isBehind(verified.report, revision)) return;
@@ -127,30 +122,6 @@ export async function downloadSnapshot(
 /** @param revision The revision that the member had before the snapshot was requested. */
 function isBehind({ state }: SnapshotFileReport, revision = 0): boolean {
   return (state?.revision ?? revision) < revision;
-}
-
-function unlessSilent<T>(answer: Promise<T>, silenceMs: number | undefined): Promise<T> {
-  if (silenceMs === undefined) return answer;
-  return new Promise((resolve, reject) => {
-    const giveUp = (): void =>
-      reject(new UnreachableError(`take a snapshot: nothing has arrived for ${showDuration(silenceMs)}`, SEE_MEMBERS));
-    const timer = setTimeout(giveUp, silenceMs);
-    void answer.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
-}
-
-async function* readUnlessSilent(chunks: AsyncIterable<Uint8Array>, silenceMs: number): AsyncGenerator<Uint8Array> {
-  const iterator = chunks[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const next = await unlessSilent(iterator.next(), silenceMs);
-      if (next.done === true) return;
-      yield next.value;
-    }
-  } finally {
-    // A stream that is silent would not answer this either.
-    iterator.return?.().catch(() => undefined);
-  }
 }
 
 export function warnIfUnconfirmed(taken: DownloadedSnapshot): Finding[] {

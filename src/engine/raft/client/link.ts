@@ -4,6 +4,7 @@ import {
   Metadata,
   status,
   type ChannelCredentials,
+  type ChannelOptions,
   type ClientReadableStream,
   type ServiceError,
 } from '@grpc/grpc-js';
@@ -24,12 +25,12 @@ import { OF_OTHER_LINEAGE } from '../adapters/grpc/peer-match.ts';
 
 /** The transport for calls to one member. */
 export type Wire = Pick<Client, 'makeUnaryRequest' | 'makeBidiStreamRequest' | 'makeServerStreamRequest' | 'close'>;
-export type Connect = (address: string, credentials: ChannelCredentials) => Wire;
+export type Connect = (address: string, credentials: ChannelCredentials, options?: ChannelOptions) => Wire;
 
 /** @throws {CallError} `unreachable`, for an address that gRPC cannot parse: the other members may still answer. */
-const overGrpc: Connect = (address, credentials) => {
+const overGrpc: Connect = (address, credentials, options) => {
   try {
-    return new Client(address, credentials, { ...CHANNEL_OPTIONS });
+    return new Client(address, credentials, { ...CHANNEL_OPTIONS, ...options });
   } catch {
     throw new CallError('failed', 'unreachable', `${JSON.stringify(address)} is not an address that can be dialled`);
   }
@@ -113,7 +114,13 @@ export class Link {
   constructor(
     readonly address: string,
     private readonly options: LinkContext,
+    private readonly channelOptions: ChannelOptions = {},
   ) {}
+
+  /** Another connection to the same member, which may send this much before it waits. The caller closes it. */
+  withWindow(bytes: number): Link {
+    return new Link(this.address, this.options, { 'grpc-node.flow_control_window': bytes });
+  }
 
   /** The one call that needs no lineage. Calls made at the same time share one request. */
   status(timeoutMs: number): Promise<NodeStatus & Lineage> {
@@ -291,7 +298,7 @@ export class Link {
       },
       refused: (rule, message) => (objection.text = `${rule}: ${message}`),
     });
-    const client = (this.options.connect ?? overGrpc)(this.address, credentials);
+    const client = (this.options.connect ?? overGrpc)(this.address, credentials, this.channelOptions);
     const openedAtMs = this.options.pace.nowMs();
     this.channel = { client, credentials, objection, openedAtMs, hasAnswered: false };
     return this.channel;

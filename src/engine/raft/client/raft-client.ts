@@ -20,8 +20,8 @@ import {
   type Timing,
 } from './retry.ts';
 import { ClientSession, ofLeader } from './session.ts';
+import { downloadFrom } from './download.ts';
 import { watchFrom, type WatchOptions } from './watch.ts';
-import { crc32c } from '../../system/crc32c.ts';
 import type { RegistryCounts } from '../../model/registry-counts.ts';
 
 const ATTEMPT_MS = 1_000;
@@ -228,14 +228,21 @@ export class RaftClient {
     });
   }
 
-  /** Downloads a snapshot (the newest if `id` is null) and checks each piece. @throws {CallError} While it is read. */
-  async *downloadSnapshot(id: string | null, options: OnMember): AsyncGenerator<Uint8Array> {
+  /**
+   * Downloads a snapshot (the newest if `id` is null) and checks each piece. With a `signal`, which ends the download,
+   * `timeoutMs` limits only the search for the member.
+   * @throws {CallError} While it is read.
+   */
+  async *downloadSnapshot(
+    id: string | null,
+    options: OnMember & { readonly signal?: AbortSignal | undefined },
+  ): AsyncGenerator<Uint8Array> {
     const deadline = new Deadline(this.pace, options.timeoutMs);
     const link = await this.onMember(options, async (asked, leftMs) => {
       await asked.vouch(leftMs);
       return asked;
     });
-    yield* downloadFrom(link, id, deadline.remainingMs);
+    yield* downloadFrom(link, id, deadline, options.signal);
   }
 
   async compact(options: OnMember): Promise<{ readonly firstIndex: LogIndex }> {
@@ -440,30 +447,4 @@ function tokenSource({ token }: RaftClientOptions): () => string | undefined {
       throw new CallError('failed', 'not-authorized', `the token function failed: ${String(error)}`);
     }
   };
-}
-
-/** The pieces of a snapshot file, each checked against its sum. @throws {CallError} */
-async function* downloadFrom(link: Link, id: string | null, timeoutMs: number): AsyncGenerator<Uint8Array> {
-  const { stream, toError } = link.serverStream(
-    METHODS.readSnapshot,
-    (header) => ({ header, id: id ?? undefined }),
-    Math.max(1, timeoutMs),
-  );
-  let offset = 0;
-  try {
-    for await (const piece of stream as AsyncIterable<{ content: Uint8Array; crc32c: number }>) {
-      if (crc32c(piece.content) !== piece.crc32c)
-        throw new CallError(
-          'failed',
-          'unreachable',
-          `${link.address}: the snapshot was damaged on the way, at byte ${offset}: download it again`,
-        );
-      offset += piece.content.length;
-      yield piece.content;
-    }
-  } catch (error) {
-    throw toError(error);
-  } finally {
-    stream.cancel();
-  }
 }

@@ -44,7 +44,7 @@ export function toBackedUpCluster(
     BackedUpCluster,
     'endpoints' | 'ask' | 'reached'
   >,
-  options: { scratch?: string | undefined; timeoutMs?: number | undefined; silenceMs?: number; progress?: Progress },
+  options: { scratch?: string | undefined; timeoutMs?: number | undefined; progress?: Progress },
   source: SnapshotSource = cluster,
 ): BackedUpCluster {
   return {

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { RefusedError } from '../../errors.ts';
 import { unlessFailed } from '../../live/failures.ts';
 import type { Finding } from '../../model/finding.ts';
+import { receiveSnapshot } from '../../operations/snapshot/receive.ts';
 import { ageFindings, requireRecordedAge, withShownTime } from '../../operations/snapshot/age.ts';
 import { verifySnapshotPath } from '../../operations/snapshot/index.ts';
 import { type Sameness, type SnapshotOrigin } from '../../disk/snapshots/origin.ts';
@@ -101,7 +102,7 @@ async function compareContent(
   { cluster, timeoutMs }: Upgraded,
 ): Promise<Sameness> {
   if (contentProof !== undefined)
-    return contentProof.compareWithSnapshot((await cluster.takeSnapshot({ timeoutMs })).chunks());
+    return contentProof.compareWithSnapshot(receiveSnapshot(await cluster.takeSnapshot({ timeoutMs })));
   if (compactRevision === undefined || state?.revision == null) return null;
   const { revision, hash } = state;
   const hashes = (await cluster.stateHashes?.(revision, { timeoutMs })) ?? [];

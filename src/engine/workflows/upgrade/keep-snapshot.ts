@@ -17,8 +17,6 @@ import { WORK_DIRECTORY } from '../../system/not-data.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import type { UpgradePlan, UpgradeSnapshot } from './upgrade-plan.ts';
 
-const DOWNLOAD_MS = 3_600_000;
-const SILENCE_MS = 120_000;
 /** The disk may be that of the server, which needs room for snapshots of its own. */
 const ROOM_FACTOR = 4;
 const SPARE_BYTES = 64 * 1024 ** 2;
@@ -30,8 +28,6 @@ export async function fetchSnapshot(
 ): Promise<DownloadedSnapshot> {
   try {
     return await downloadSnapshot(cluster, path.join(scratchDirectory(), 'snapshot'), {
-      timeoutMs: DOWNLOAD_MS,
-      silenceMs: SILENCE_MS,
       shown: 'the snapshot',
       progress: (_done, _total, text) => progress(`saving ${text}`),
     });

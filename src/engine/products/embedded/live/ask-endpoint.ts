@@ -55,9 +55,9 @@ export async function readStatus(
 
 export function connectBy(route: Route | undefined): Connect | undefined {
   if (route === undefined) return undefined;
-  return (address, credentials) => {
+  return (address, credentials, own) => {
     const { target, options } = routedChannel(address, route);
-    return new Client(target, credentials, { ...CHANNEL_OPTIONS, ...options });
+    return new Client(target, credentials, { ...CHANNEL_OPTIONS, ...own, ...options });
   };
 }
 

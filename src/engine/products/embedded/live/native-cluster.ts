@@ -123,7 +123,7 @@ class NativeCluster implements LiveCluster {
 
   async takeSnapshot({ timeoutMs }: CallOptions): Promise<SnapshotOffer> {
     const { client } = this;
-    // The timeout is meant for the download. The client would spend all of it waiting for a leader.
+    // The timeout is meant for writing the snapshot. The client would spend all of it waiting for a leader.
     const wait = { timeoutMs: Math.min(timeoutMs, ELECTION_MS), intervalMs: 250 };
     if ((await waitUntil(async () => (await this.leader(wait)).leader, wait)) === null)
       throw new UnreachableError(
@@ -146,9 +146,9 @@ class NativeCluster implements LiveCluster {
       index,
       term,
       member,
-      async *chunks() {
+      async *chunks(watch) {
         try {
-          yield* client.downloadSnapshot(id, { member, timeoutMs });
+          yield* client.downloadSnapshot(id, { member, timeoutMs, signal: watch?.signal });
         } catch (error) {
           throw toCommandError(error, `download snapshot ${id} of ${member}`, 'You can run it again');
         }

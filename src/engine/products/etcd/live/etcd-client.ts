@@ -90,7 +90,7 @@ interface EtcdClientOptions extends Pick<Connection, 'tls' | 'user' | 'requiresT
 const MAX_MESSAGE_BYTES = 16 * 1024 * 1024;
 
 // There are no keepalive pings, because etcd closes a connection that sends more than one in 5 s. Every call has a
-// deadline instead.
+// deadline instead, or is ended by its caller.
 const CHANNEL_OPTIONS = {
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
@@ -100,6 +100,8 @@ const CHANNEL_OPTIONS = {
   'grpc.max_receive_message_length': MAX_MESSAGE_BYTES,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
+  // Only one window arrives in each round trip. With HTTP/2's default of 64 KB, 80 ms would allow less than 1 MB/s.
+  'grpc-node.flow_control_window': 16 * 1024 * 1024,
 } as const;
 
 /**
@@ -161,8 +163,11 @@ export class EtcdClient {
     }
   }
 
-  /** Streams a snapshot of the member's database: its pages, followed by their SHA-256. */
-  async *snapshot(endpoint: string, timeoutMs: number): AsyncGenerator<Uint8Array> {
+  /**
+   * Streams a snapshot of the member's database: its pages, followed by their SHA-256.
+   * @param timeoutMs Limits only the login. The stream goes on until `signal` ends it.
+   */
+  async *snapshot(endpoint: string, timeoutMs: number, signal?: AbortSignal): AsyncGenerator<Uint8Array> {
     const { request, response, path } = METHODS.snapshot;
     const metadata = this.metadata(await this.token(endpoint, timeoutMs), false);
     const stream = this.channel(endpoint).makeServerStreamRequest(
@@ -171,8 +176,9 @@ export class EtcdClient {
       (bytes: Buffer) => response.decode(toPlain(bytes)),
       asBuffer(request.encode({}).finish()),
       metadata,
-      { deadline: Date.now() + timeoutMs },
     );
+    if (signal?.aborted === true) stream.cancel();
+    else signal?.addEventListener('abort', () => stream.cancel());
     try {
       for await (const piece of stream) yield (piece as ReturnType<typeof response.decode>).blob;
     } catch (error) {

@@ -208,9 +208,9 @@ class EtcdCluster implements LiveCluster {
       memberName: name,
       index: null,
       term: null,
-      async *chunks() {
+      async *chunks(watch) {
         try {
-          yield* client.snapshot(endpoint, timeoutMs);
+          yield* client.snapshot(endpoint, timeoutMs, watch?.signal);
         } catch (error) {
           throw toEtcdFailure(error, `download a snapshot of ${name}`, 'none', 'You can run it again');
         }

@@ -326,8 +326,11 @@ export class HashicorpCluster implements LiveCluster {
       term: null,
       // The leader verifies its leadership before it takes a snapshot.
       isCurrent: true,
-      chunks: () =>
-        downloadSnapshot({ client, anonymous, product, endpoints: this.bestFirst, findActive }, left().timeoutMs),
+      chunks: (watch) =>
+        downloadSnapshot(
+          { client, anonymous, product, endpoints: this.bestFirst, findActive, signal: watch?.signal },
+          left().timeoutMs,
+        ),
     };
   }
 

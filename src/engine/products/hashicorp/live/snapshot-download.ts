@@ -25,13 +25,18 @@ export interface SnapshotServers {
   readonly endpoints: readonly string[];
   /** For servers that do not redirect by themselves. Returns the origin to ask instead of the endpoint, or null. */
   readonly findActive?: ((get: (path: string) => Promise<HttpAnswer>) => Promise<string | null>) | undefined;
+  /** Ends the download. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 type Download = { readonly endpoint: string; readonly body: AsyncIterable<Buffer> };
 /** A standby has named the active node by the origin of its URL. */
 type Redirect = { readonly endpoint: string; readonly active: string };
 
-/** Streams a snapshot of the leader through the first endpoint that provides one, or from the node that they name. */
+/**
+ * Streams a snapshot of the leader through the first endpoint that provides one, or from the node that they name.
+ * @param timeoutMs Limits the time until a server begins to send it.
+ */
 export async function* downloadSnapshot(servers: SnapshotServers, timeoutMs: number): AsyncGenerator<Buffer> {
   const { endpoint, body } = await findDownload(servers, performance.now() + timeoutMs);
   try {
@@ -135,7 +140,7 @@ const LOCATION = z.url({ protocol: /^https?$/ }).transform((url) => new URL(url)
 
 /** Returns null if the server cannot take a snapshot yet. */
 async function open(
-  { client, product, findActive }: SnapshotServers,
+  { client, product, findActive, signal }: SnapshotServers,
   endpoint: string,
   endsAt: number,
 ): Promise<Download | Redirect | null> {
@@ -147,8 +152,12 @@ async function open(
   );
   if (active != null) return { endpoint, active };
   const path = product.snapshot;
-  const response = await client.open(`${endpoint}${path}`, { timeoutMs: endsAt - performance.now() }).catch(silent);
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), Math.max(1, endsAt - performance.now())).unref();
+  const request = { signal: signal === undefined ? late.signal : AbortSignal.any([signal, late.signal]) };
+  const response = await client.open(`${endpoint}${path}`, request).catch(silent);
   if (response.statusCode === 200) {
+    clearTimeout(timer);
     if (!/^text\/html/i.test(response.headers['content-type'] ?? '')) return { endpoint, body: response };
     response.destroy();
     throw toForeignAnswer(DOWNLOAD, endpoint, product);

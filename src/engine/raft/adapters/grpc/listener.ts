@@ -3,6 +3,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { ServerCredentials, type Server } from '@grpc/grpc-js';
 import { isLoopback, type Security, type TlsMaterial, identityOf } from './credentials.ts';
+import { adaptWindows } from './receive-window.ts';
 
 /** Called for each refused connection, with the rule and the remote address. */
 export type RefusalObserver = (rule: string, from: string) => void;
@@ -53,6 +54,7 @@ export class Listener {
     else server.on('connection', (socket: net.Socket) => listener.servePlain(socket));
     await once(server.listen({ host: options.host, port: options.port }), 'listening');
     server.on('error', () => options.onRefused('accept-failed', 'listener'));
+    server.once('close', adaptWindows(options.grpc));
     return listener;
   }
 
