@@ -112,7 +112,7 @@ records that doubt, so it never passes as a recent backup.`;
     if (place !== null) await writeOnHost(place, null);
     const local = place === null ? file : path.join(scratchDirectory(), 'snapshot');
     const taken = await withSource(flags, (source) => downloadSnapshot(source, local, { ...options, shown: file }));
-    if (place !== null) await writeOnHost(place, { file: local });
+    if (place !== null) await writeOnHost(place, { file: local, sha256: taken.sha256 });
     const destination = describeFile(place === null ? path.resolve(file) : file);
     return answer({ ...taken, path: file }, destination, command('snapshot verify', [file]), warnIfUnconfirmed(taken));
   }

@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { CorruptDataError, UsageError } from '../../../src/engine/errors.ts';
@@ -21,16 +20,13 @@ describe('saving a stream', () => {
   afterEach(() => fs.rmSync(directory, { recursive: true }));
   const fine = (): Promise<void> => Promise.resolve();
 
-  it('writes the whole of it, and says its digest', async () => {
+  it('writes the whole of it', async () => {
     const file = path.join(directory, 'a.snap');
     const saved = await saveStream(file, pieces('one', 'two', 'three'), async (aside) =>
       assert.equal(fs.readFileSync(aside, 'utf8'), 'onetwothree'),
     );
     assert.equal(fs.readFileSync(file, 'utf8'), 'onetwothree');
-    assert.deepEqual(
-      [saved.bytes, saved.sha256],
-      [11, crypto.createHash('sha256').update('onetwothree').digest('hex')],
-    );
+    assert.equal(saved.bytes, 11);
     assert.deepEqual(fs.readdirSync(directory), ['a.snap']);
   });
 

@@ -38,15 +38,28 @@ export interface SnapshotReader {
   find(directory: string, findings: Finding[]): SnapshotLocation[];
   /** Verifies a snapshot that is itself a tar archive. Null if the products write none. */
   readonly verifyArchive: SnapshotFileType['verify'] | null;
-  /** Records the time in a snapshot while it is downloaded, and passes other formats unchanged. Null if not needed. */
-  readonly addTime: ((chunks: AsyncIterable<Uint8Array>, takenAt: Date) => AsyncIterable<Uint8Array>) | null;
   /**
-   * Records in a verified download that it may lack acknowledged writes, and leaves other formats as they are. Null if
-   * the servers give a snapshot only with a majority.
+   * Notes the stamp in the first bytes of a download, as far as the format does not say that by itself. Returns null for
+   * other formats, and is null if there is never anything to note.
    */
-  readonly markUnconfirmed: ((file: string) => Promise<void>) | null;
+  readonly stampHead: ((head: Buffer, stamp: Stamp) => StampedHead | null) | null;
   /** The incremental backups beside a snapshot that hold later changes. Null if no such backups are known. */
   readonly findIncrements: ((file: string, snapshot: SnapshotFileReport) => Increments | null) | null;
+}
+
+/** What only the program that takes a snapshot knows. */
+export interface Stamp {
+  readonly takenAt: Date;
+  /** Whether it may lack acknowledged writes. */
+  readonly isUnconfirmed: boolean;
+}
+
+export interface StampedHead {
+  /** These replace as many bytes at the start of the file. */
+  readonly bytes: Buffer;
+  readonly holdsTime: boolean;
+  /** Whether the file ends in the SHA-256 of all before it, which has to be renewed. */
+  readonly endsInSha256: boolean;
 }
 
 /** `certain` if no other format can look like this, `likely` if one could, null if it does not match. */

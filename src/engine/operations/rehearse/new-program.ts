@@ -102,7 +102,7 @@ export async function tryData(server: HostServer, fetch: () => Promise<string>):
     await clear();
     const names = listTree(local, REAL_FILES).flatMap(({ path: below, facts }) => (facts.kind === 'file' ? below : []));
     const files = new Map(names.map((name, at) => [name, `${remote}/${at}`]));
-    for (const [name, place] of files) await sendFile(host, path.join(local, name), place);
+    for (const [name, place] of files) await sendFile(host, { path: path.join(local, name) }, place);
     return (await startOnCopy(server, listing, files)).verdict;
   } finally {
     fs.rmSync(scratch, { recursive: true, force: true });

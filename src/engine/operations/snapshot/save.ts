@@ -1,4 +1,3 @@
-import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { cannotWrite, linkNew, syncDirectory } from '../../system/new-file.ts';
@@ -11,20 +10,22 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { hashFile } from '../../system/tree.ts';
 import { Room } from '../../system/room.ts';
 import { verifySnapshotPath } from './index.ts';
 import { type ReceiveLimits, receiveSnapshot, SILENCE_MS } from './receive.ts';
+import { Stamper } from './stamper.ts';
+
+/** Each write costs a round through the thread pool, and servers send pieces of 32 KB. */
+const BLOCK_BYTES = 4 * 1024 * 1024;
 
 interface SavedFile {
   readonly path: string;
   readonly bytes: number;
-  readonly sha256: string;
 }
 
 /**
  * Writes a stream to a new file atomically, and never overwrites one. The data goes to a temporary file next to it,
- * which is synced, checked and then linked into place.
+ * which is checked, synced and then linked into place.
  * @param check Checks the finished file before it gets its name, and throws if it is wrong.
  * @throws {UsageError} When the file exists, or the directory cannot be written.
  */
@@ -32,47 +33,53 @@ export async function saveStream(
   file: string,
   chunks: AsyncIterable<Uint8Array>,
   check: (aside: string) => Promise<void>,
-  progress?: (bytes: number) => void,
 ): Promise<SavedFile> {
   if (fs.existsSync(file)) throw cannotWrite(file, { code: 'EEXIST' });
   const directory = path.dirname(file);
   const aside = path.join(directory, `.${path.basename(file)}.${process.pid}.part`);
   try {
-    const digest = crypto.createHash('sha256');
     let bytes = 0;
-    const handle = await fs.promises.open(aside, 'wx', 0o600).catch((cause: unknown) => {
+    await using handle = await fs.promises.open(aside, 'wx', 0o600).catch((cause: unknown) => {
       throw cannotWrite(file, cause);
     });
-    try {
-      const room = new Room(directory, 'the snapshot', 'Free some space there, or choose another disk');
-      for await (const chunk of chunks) {
-        room.take(chunk.length);
-        await handle.writeFile(chunk);
-        digest.update(chunk);
-        bytes += chunk.length;
-        progress?.(bytes);
-      }
-      await handle.sync();
-    } finally {
-      await handle.close();
+    const room = new Room(directory, 'the snapshot', 'Free some space there, or choose another disk');
+    for await (const chunk of chunks) {
+      room.take(chunk.length);
+      await handle.writeFile(chunk);
+      bytes += chunk.length;
     }
-    await check(aside);
+    // The disk works while the file is checked. The second sync is for what the check has written.
+    await Promise.all([handle.sync(), check(aside)]);
+    await handle.sync();
     linkNew(aside, file);
     syncDirectory(directory);
-    return { path: file, bytes, sha256: digest.digest('hex') };
+    return { path: file, bytes };
   } finally {
     fs.rmSync(aside, { force: true });
   }
 }
 
-/** Records the time in a snapshot that is being downloaded, if its format has no time of its own. */
-export async function withTime(chunks: AsyncIterable<Uint8Array>, takenAt: Date): Promise<AsyncIterable<Uint8Array>> {
-  const { readers } = await SnapshotFinder.load();
-  return readers.reduce((stream, { addTime }) => addTime?.(stream, takenAt) ?? stream, chunks);
+/** Each block is valid only until the next one is asked for. */
+async function* inBlocks(chunks: AsyncIterable<Uint8Array>, onChunk: (bytes: number) => void): AsyncGenerator<Buffer> {
+  const block = Buffer.allocUnsafe(BLOCK_BYTES);
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    for (let at = 0; at < chunk.length;) {
+      const piece = chunk.subarray(at, at + BLOCK_BYTES - (bytes % BLOCK_BYTES));
+      block.set(piece, bytes % BLOCK_BYTES);
+      at += piece.length;
+      bytes += piece.length;
+      if (bytes % BLOCK_BYTES === 0) yield block;
+    }
+    onChunk(bytes);
+  }
+  if (bytes % BLOCK_BYTES > 0) yield block.subarray(0, bytes % BLOCK_BYTES);
 }
 
 export interface DownloadedSnapshot
   extends SavedFile, Pick<SnapshotOffer, 'id' | 'member' | 'memberName' | 'isCurrent' | 'revision'> {
+  /** Of the file as it is kept, with its stamp. */
+  readonly sha256: string;
   /** When its first bytes arrived. It holds no later write. */
   readonly takenAtMs: number;
   readonly report: SnapshotFileReport;
@@ -98,25 +105,42 @@ export async function downloadSnapshot(
   const { timeoutMs, progress, isThorough = false, shown = file, silenceMs = SILENCE_MS } = options;
   const offer = await cluster.takeSnapshot({ timeoutMs: timeoutMs ?? silenceMs });
   const { id, member, memberName = member, revision } = offer;
-  let verified!: Pick<DownloadedSnapshot, 'report' | 'origin'>;
+  const { readers } = await SnapshotFinder.load();
+  const stamp = { takenAt: new Date(), isUnconfirmed: !offer.isCurrent };
+  let stamper = new Stamper(readers, stamp);
   let takenAtMs = 0;
-  const saved = await saveStream(
-    file,
-    await withTime(receiveSnapshot(offer, options), new Date()),
-    async (aside) => {
-      verified = await checkDownload(aside, shown, offer, isThorough);
-      if (offer.isCurrent && !isBehind(verified.report, revision)) return;
-      for (const { markUnconfirmed } of (await SnapshotFinder.load()).readers) await markUnconfirmed?.(aside);
-      verified = { ...verified, report: { ...verified.report, isUnconfirmed: true } };
-    },
-    (bytes) => {
-      takenAtMs ||= Date.now();
-      progress?.(0, 0, `${showSize(bytes)} of snapshot ${id}`);
-    },
-  );
-  const isCurrent = verified.report.isUnconfirmed !== true;
-  const { sha256 } = isCurrent ? saved : await hashFile(file);
-  return { ...saved, ...verified, sha256, id, member, memberName, takenAtMs, isCurrent, ...(revision && { revision }) };
+  const onChunk = (bytes: number): void => {
+    takenAtMs ||= Date.now();
+    progress?.(0, 0, `${showSize(bytes)} of snapshot ${id}`);
+  };
+  async function* receive(): AsyncGenerator<Buffer> {
+    for await (const block of inBlocks(receiveSnapshot(offer, options), onChunk)) {
+      stamper.update(block);
+      yield block;
+    }
+  }
+  let kept!: Pick<DownloadedSnapshot, 'report' | 'origin' | 'sha256' | 'isCurrent'>;
+  const saved = await saveStream(file, receive(), async (aside) => {
+    const { report, origin } = await checkDownload(aside, shown, offer, isThorough);
+    const isCurrent = offer.isCurrent && !isBehind(report, revision) && report.isUnconfirmed !== true;
+    // Only its content has shown that it needs another stamp.
+    if (offer.isCurrent && !isCurrent) {
+      stamper = new Stamper(readers, { ...stamp, isUnconfirmed: true });
+      for await (const block of fs.createReadStream(aside, { highWaterMark: BLOCK_BYTES }))
+        stamper.update(block as Buffer);
+    }
+    const sha256 = await stamper.write(aside);
+    kept = { report: withStamp(report, stamper.takenAt, isCurrent), origin, sha256, isCurrent };
+  });
+  return { ...saved, ...kept, id, member, memberName, takenAtMs, ...(revision && { revision }) };
+}
+
+function withStamp(report: SnapshotFileReport, takenAt: string | null, isCurrent: boolean): SnapshotFileReport {
+  const { fileTime: _fileTime, ...withoutFileTime } = report;
+  return {
+    ...(takenAt === null ? report : { ...withoutFileTime, takenAt }),
+    ...(!isCurrent && { isUnconfirmed: true }),
+  };
 }
 
 /** @param revision The revision that the member had before the snapshot was requested. */

@@ -1,4 +1,3 @@
-import fs from 'node:fs';
 import path from 'node:path';
 import { learnersOf, votersOf } from '../../raft/core/configuration.ts';
 import { StorageDamagedError } from '../../raft/ports/damage.ts';
@@ -8,7 +7,7 @@ import { isBuiltIn } from '../../model/machine-names.ts';
 import { KvStateHash } from '../../raft/native/kv-state-hash.ts';
 import { readKvStream } from '../../raft/native/kv-stream.ts';
 import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX, UNCONFIRMED_HEADER } from '../../raft/native/snapshot-layout.ts';
-import { FileSource, isFile, listDirectory } from '../../system/file-source.ts';
+import { type FileSource, isFile, listDirectory } from '../../system/file-source.ts';
 import { checkSnapshotFile, hasServiceContent, readSnapshotContent, isNativeSnapshot } from './disk/snapshot-check.ts';
 import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
 import {
@@ -20,6 +19,8 @@ import {
 import { decodeKey, splitKey, UsageCounter } from '../../disk/snapshots/usage.ts';
 import type { UsageRow } from '../../model/snapshot-file.ts';
 import { commandText } from '../../model/command.ts';
+
+const MAGIC_BYTES = 8;
 
 type Part = Verified['report']['parts'][number];
 
@@ -52,15 +53,11 @@ export const nativeSnapshotReader: SnapshotReader = {
   find: (directory) =>
     ['.', 'snapshots'].map((folder) => listSnapshots(directory, folder)).find((found) => found.length > 0) ?? [],
   verifyArchive: null,
-  addTime: null,
   findIncrements: null,
-  async markUnconfirmed(file) {
-    using source = FileSource.open(file);
-    if (!isNativeSnapshot(source)) return;
-    await using handle = await fs.promises.open(file, 'r+');
-    await handle.write(UNCONFIRMED_HEADER, 0, UNCONFIRMED_HEADER.length, 0);
-    await handle.sync();
-  },
+  stampHead: (head, { isUnconfirmed }) =>
+    isUnconfirmed && head.subarray(0, MAGIC_BYTES).equals(UNCONFIRMED_HEADER.subarray(0, MAGIC_BYTES))
+      ? { bytes: UNCONFIRMED_HEADER, holdsTime: false, endsInSha256: false }
+      : null,
 };
 
 function listSnapshots(directory: string, folder: string): SnapshotLocation[] {

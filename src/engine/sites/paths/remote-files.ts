@@ -17,6 +17,7 @@ import { mayHaveIncrements } from '../../model/increments.ts';
 import { noteLockedCopy } from '../../system/proc.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { Room } from '../../system/room.ts';
+import { hashFile } from '../../system/tree.ts';
 import { showSize } from '../../model/measure-words.ts';
 import { unpackArchive } from './archive.ts';
 import { looksLikeEvidence } from './evidence-file.ts';
@@ -253,29 +254,26 @@ export async function withNames<Result>(
   }
 }
 
+type NewContent = { file: string; sha256?: string } | { text: string };
+
+async function measure(content: NewContent): Promise<{ bytes: number; sha256: string }> {
+  if ('text' in content) return { bytes: Buffer.byteLength(content.text), sha256: crypto.hash('sha256', content.text) };
+  return { bytes: fs.statSync(content.file).size, sha256: content.sha256 ?? (await hashFile(content.file)).sha256 };
+}
+
 /**
  * Creates a file on a host, completely or not at all, and never overwrites one. Only its owner may read it.
- * @param content A local file, or the text. Null only checks that the file could be written, and makes its directory.
+ * @param content A local file with its digest if that is known, or the text. Null only checks that the file could be written, and makes its directory.
  * @throws {UsageError} If the name is taken, or the file cannot be written.
  */
-export async function writeOnHost(place: HostPath, content: { file: string } | { text: string } | null): Promise<void> {
+export async function writeOnHost(place: HostPath, content: NewContent | null): Promise<void> {
   if (/(?:^~?|\/)$/.test(place.path))
     throw new UsageError(`${shown(place)} is a directory`, 'Add the name of a new file');
   const read = (): AsyncIterable<Buffer> | Buffer[] =>
     content === null ? [] : 'text' in content ? [Buffer.from(content.text)] : fs.createReadStream(content.file);
-  const digest = crypto.createHash('sha256');
-  let bytes = 0;
-  for await (const chunk of read()) {
-    digest.update(chunk);
-    bytes += chunk.length;
-  }
+  const { bytes, sha256 } = content === null ? { bytes: 0, sha256: '' } : await measure(content);
   const file = pathForScript(place);
-  const args = [
-    file,
-    path.posix.dirname(file),
-    content === null ? '' : digest.digest('hex'),
-    String(bytes + SPARE_ON_HOST),
-  ];
+  const args = [file, path.posix.dirname(file), sha256, String(bytes + SPARE_ON_HOST)];
   const end = await asUserThenRoot(place, 'write', (asLoginUser) =>
     hostOf(place).run(shellScript('sites/paths/shell/write-new-file.sh'), args, { asLoginUser, input: read() }),
   );

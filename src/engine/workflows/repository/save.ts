@@ -113,8 +113,12 @@ export async function saveToRepository(
     const record: SnapshotRecord = {
       format: FORMAT,
       object,
-      ...(await upload(store, object, await encrypt(read()), (bytes) =>
-        options.progress?.(bytes, taken.bytes, object),
+      ...(await upload(
+        store,
+        object,
+        await encrypt(read()),
+        recipients.length === 0 ? taken.sha256 : undefined,
+        (bytes) => options.progress?.(bytes, taken.bytes, object),
       )),
       recipients,
       ...(isPlainByChoice && { isPlainByChoice: true }),
@@ -226,18 +230,25 @@ function findApplied(states: readonly EndpointState[], { member }: DownloadedSna
   return best === undefined ? null : { index: best.index ?? 0, term: best.term ?? null };
 }
 
-async function upload(store: ObjectStore, object: string, content: Chunks, progress: (bytes: number) => void) {
+/** @param known The digest of content that is stored as it was verified. */
+async function upload(
+  store: ObjectStore,
+  object: string,
+  content: Chunks,
+  known: string | undefined,
+  progress: (bytes: number) => void,
+) {
   const hash = crypto.createHash('sha256');
   let bytes = 0;
   async function* measured(): AsyncGenerator<Uint8Array> {
     for await (const chunk of content) {
-      hash.update(chunk);
+      if (known === undefined) hash.update(chunk);
       progress((bytes += chunk.length));
       yield chunk;
     }
   }
   await store.put(object, measured());
-  return { bytes, sha256: hash.digest('hex') };
+  return { bytes, sha256: known ?? hash.digest('hex') };
 }
 
 function explainPlacement({ timelines: [newest] }: Catalog, record: SnapshotRecord, relation: Placement['relation']) {

@@ -15,6 +15,7 @@ import type { Chunks } from './object-store.ts';
 import { withBackupScratch } from './scratch.ts';
 
 export const STATUS_MS = 3000;
+const READ_BYTES = 1 << 20;
 
 export type RecordedServers = Parameters<typeof placesBeside>[0];
 
@@ -65,7 +66,7 @@ export function toBackedUpCluster(
       withBackupScratch(options.scratch, 'snapshot', async (scratch) => {
         const file = path.join(scratch, 'snapshot');
         const taken = await downloadSnapshot(source, file, { ...options, isThorough: true });
-        return work(taken, () => fs.createReadStream(file));
+        return work(taken, () => fs.createReadStream(file, { highWaterMark: READ_BYTES }));
       }),
   };
 }

@@ -75,7 +75,7 @@ async function storeOn({ host: own, data }: HostServer, taken: DownloadedSnapsho
     );
   const prefix = `${directory}/${plan.kind}-${plan.from.replaceAll(/[^\w.-]/g, '-')}-${plan.planId.slice(0, 8)}-`;
   const file = `${prefix}${new Date(taken.takenAtMs).toISOString().replaceAll(/\D/g, '')}.snap`;
-  await sendFile(host, taken.path, file);
+  await sendFile(host, taken, file);
   await host.run('for old in "$1"*.snap; do [ "$old" = "$2" ] || rm -f -- "$old"; done', [prefix, file]);
   return `${host.target}:${file}`;
 }

@@ -3,8 +3,8 @@ import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { Readable } from 'node:stream';
-import { buffer } from 'node:stream/consumers';
-import { withStamp } from '../../../../src/engine/products/etcd/snapshot/stamp.ts';
+import { SnapshotFinder } from '../../../../src/engine/operations/snapshot/find.ts';
+import { Stamper } from '../../../../src/engine/operations/snapshot/stamper.ts';
 import { verifyOne } from '../../../../src/engine/operations/snapshot/one-snapshot.ts';
 import type { SnapshotOffer } from '../../../../src/engine/live/cluster.ts';
 import { downloadSnapshot } from '../../../../src/engine/operations/snapshot/save.ts';
@@ -23,11 +23,16 @@ describe('the age of an etcd snapshot', () => {
   });
   afterEach(() => fs.rmSync(root, { recursive: true, force: true }));
 
-  function stamped(bytes: Buffer, agoMs: number, chunkBytes = 4096): Promise<Buffer> {
-    const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, at) =>
-      bytes.subarray(at * chunkBytes, (at + 1) * chunkBytes),
-    );
-    return buffer(Readable.from(withStamp(Readable.from(chunks), new Date(Date.now() - agoMs))));
+  async function stamped(bytes: Buffer, agoMs: number, chunkBytes = 4096): Promise<Buffer> {
+    const { readers } = await SnapshotFinder.load();
+    const stamper = new Stamper(readers, { takenAt: new Date(Date.now() - agoMs), isUnconfirmed: false });
+    stamper.update(bytes.subarray(0, 4096));
+    for (let at = 4096; at < bytes.length; at += chunkBytes) stamper.update(bytes.subarray(at, at + chunkBytes));
+    const file = path.join(root, 'stamped');
+    fs.writeFileSync(file, bytes);
+    const sha256 = await stamper.write(file);
+    assert.equal(sha256, crypto.hash('sha256', fs.readFileSync(file)));
+    return fs.readFileSync(file);
   }
 
   /** With a limit of one hour. */
@@ -90,8 +95,19 @@ describe('the age of an etcd snapshot', () => {
   it('is recorded without hiding damage, and without touching other formats', async () => {
     const damaged = Buffer.from(plain);
     damaged.writeUInt8(damaged.readUInt8(2000) ^ 1, 2000);
-    assert.equal(await judge(await stamped(damaged, 0)), 'bad');
-    assert.equal(await judge(await stamped(plain.subarray(0, -32), 0)), 'unverifiable');
+    for (const sent of [damaged, plain.subarray(0, -32)]) {
+      const offer = {
+        id: 'x',
+        member: 'n1',
+        index: null,
+        term: null,
+        isCurrent: true,
+        chunks: () => Readable.from([sent]),
+      };
+      const saved = downloadSnapshot({ takeSnapshot: async () => offer }, path.join(root, 'saved.snap'), {});
+      await assert.rejects(saved, /did not send a whole snapshot/);
+      assert.deepEqual(fs.readdirSync(root), []);
+    }
     for (const other of [Buffer.alloc(5000, 7), Buffer.from('short')])
       assert.deepEqual(await stamped(other, 0, 100), other);
   });

@@ -1,4 +1,10 @@
 import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
+import http2 from 'node:http2';
+import { METHODS } from '../../../../src/engine/raft/adapters/grpc/client-methods.ts';
+import { chooseWindow } from '../../../../src/engine/raft/adapters/grpc/receive-window.ts';
+import { downloadFrom } from '../../../../src/engine/raft/client/download.ts';
+import { Link } from '../../../../src/engine/raft/client/link.ts';
 import { CallError } from '../../../../src/engine/model/calls.ts';
 import { RaftClient } from '../../../../src/engine/raft/client/raft-client.ts';
 import type { RaftClientOptions } from '../../../../src/engine/raft/client/raft-client.ts';
@@ -294,6 +300,40 @@ describe('client', () => {
     assert.ok(Buffer.concat(pieces).equals(Buffer.from(b.snapshot)));
     assert.ok(b.calls.includes('readSnapshot 4-7-abc'));
     assert.deepEqual(await client.compact({ member: 'b', timeoutMs: 2_000 }), { firstIndex: 3 });
+  });
+
+  it('goes on with a download whose connection is cut, and passes each byte once', async () => {
+    a.snapshot = crypto.randomBytes(3_000_000);
+    const proxy = await proxyTo(a);
+    const link = new Link(proxy.address, {
+      ...(clientOf([a]) as any).shared,
+      lineage: () => ({ clusterId: CLUSTER, generation: 1 }),
+    });
+    const windows: number[] = [];
+    const withWindow = link.withWindow.bind(link);
+    // The first connection is narrowed too, so that the rest of the snapshot is not under way when it is cut.
+    link.withWindow = (bytes) => (windows.push(bytes), withWindow(64 << 10));
+    const pieces: Uint8Array[] = [];
+    for await (const piece of downloadFrom(link, '4-7-abc', null as any, new AbortController().signal))
+      if (pieces.push(piece) === 1) proxy.cut();
+    assert.deepEqual(windows, [16 << 20, 1 << 20]);
+    assert.ok(Buffer.concat(pieces).equals(a.snapshot));
+  });
+
+  it('lets a member send more than 64 KB in a round trip once its connection carries that', async () => {
+    assert.deepEqual([0, 100e3, 800e3, 1e9].map(chooseWindow), [64 << 10, 64 << 10, 512 << 10, 4 << 20]);
+    const session = http2.connect(`http://${a.address}`).on('error', () => undefined);
+    const content = Buffer.alloc(256 << 10);
+    await until('a wider window', () => {
+      const headers = { ':method': 'POST', ':path': METHODS.propose.path, 'content-type': 'application/grpc' };
+      const length = Buffer.from([0, 0, 4, 0, 0]);
+      session
+        .request(headers)
+        .on('error', () => undefined)
+        .resume()
+        .end(Buffer.concat([length, content]));
+      return session.remoteSettings.initialWindowSize! > 65_536 && session.state.remoteWindowSize! > 1 << 20;
+    }).finally(() => session.destroy());
   });
 
   it('a download that is broken off frees the member', async () => {

@@ -8,7 +8,7 @@ import {
 import { type FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
 import { verifyEtcdDbFile } from './db-file.ts';
 import { findInLayout, findLaterIncrements, incrementType } from './increments.ts';
-import { markUnconfirmed, withStamp } from './stamp.ts';
+import { stampHead } from './stamp.ts';
 import { readBucketNames } from '../../../disk/snapshots/origin.ts';
 import { parseSnapName, readSnapFile } from '../disk/snap-file.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
@@ -41,8 +41,7 @@ export const etcdSnapshotReader: SnapshotReader = {
     SNAP_FOLDERS.map((folder) => listSnapFiles(directory, folder)).find((found) => found.length > 0) ??
     findInLayout(directory),
   verifyArchive: null,
-  addTime: withStamp,
-  markUnconfirmed,
+  stampHead,
   findIncrements: (file, { format, state }) =>
     format === 'etcd-db' && state?.revision != null ? findLaterIncrements(file, state.revision) : null,
 };

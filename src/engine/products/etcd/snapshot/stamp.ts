@@ -1,6 +1,6 @@
 import crypto from 'node:crypto';
-import fs from 'node:fs';
-import { FileSource } from '../../../system/file-source.ts';
+import type { Stamp, StampedHead } from '../../../disk/snapshots/reader.ts';
+import type { FileSource } from '../../../system/file-source.ts';
 
 /**
  * An etcd snapshot does not say when it was taken, so `snapshot save` writes the time into bytes that bbolt leaves
@@ -12,7 +12,6 @@ const STAMP_END = STAMP_OFFSET + STAMP_BYTES;
 const PREFIX = 'raft-inspector taken-at ';
 /** Follows the time, if no majority has confirmed the snapshot. */
 const UNCONFIRMED = Buffer.from('raft-inspector unconfirmed');
-const HASH_BYTES = 32;
 const MAGIC_OFFSET = 16;
 const BOLT_MAGIC = 0xed0cdaed;
 
@@ -30,48 +29,14 @@ export function isMarkedUnconfirmed(source: FileSource): boolean {
   );
 }
 
-/** Marks a snapshot whose SHA-256 has been verified, and renews that. Any other file stays as it is. */
-export async function markUnconfirmed(file: string): Promise<void> {
-  using source = FileSource.open(file);
-  if (source.size < STAMP_END || source.read(MAGIC_OFFSET, 4).readUInt32LE() !== BOLT_MAGIC) return;
-  await using handle = await fs.promises.open(file, 'r+');
-  await handle.write(UNCONFIRMED, 0, UNCONFIRMED.length, STAMP_END);
-  const imageBytes = source.size - HASH_BYTES;
-  const hash = crypto.createHash('sha256');
-  for await (const chunk of fs.createReadStream(file, { end: imageBytes - 1 })) hash.update(chunk as Buffer);
-  await handle.write(hash.digest(), 0, HASH_BYTES, imageBytes);
-  await handle.sync();
-}
-
-/**
- * Adds the time to the stream of an etcd snapshot and renews the SHA-256 at its end. The hash is renewed only if the one
- * that the server sent matches, so that damage on the way stays visible. Any other stream passes unchanged.
- */
-export async function* withStamp(chunks: AsyncIterable<Uint8Array>, takenAt: Date): AsyncGenerator<Uint8Array> {
-  const [received, written] = [crypto.createHash('sha256'), crypto.createHash('sha256')];
-  let held: Buffer = Buffer.alloc(0);
-  let state: 'start' | 'stamped' | 'other' = 'start';
-  for await (const chunk of chunks) {
-    if (state === 'other') {
-      yield chunk;
-      continue;
-    }
-    held = Buffer.concat([held, chunk]);
-    if (state === 'start' && held.length < STAMP_END + HASH_BYTES) continue;
-    if (state === 'start' && !hasRoom(held)) {
-      state = 'other';
-      yield held;
-      continue;
-    }
-    const image = held.subarray(0, Math.max(0, held.length - HASH_BYTES));
-    held = held.subarray(image.length);
-    received.update(image);
-    if (state === 'start') image.write(`${PREFIX}${takenAt.toISOString()}`, STAMP_OFFSET, STAMP_BYTES, 'latin1');
-    state = 'stamped';
-    written.update(image);
-    yield image;
-  }
-  if (state !== 'other') yield state === 'stamped' && received.digest().equals(held) ? written.digest() : held;
+export function stampHead(head: Buffer, { takenAt, isUnconfirmed }: Stamp): StampedHead | null {
+  const end = STAMP_END + UNCONFIRMED.length;
+  if (head.length < end || head.readUInt32LE(MAGIC_OFFSET) !== BOLT_MAGIC) return null;
+  const bytes = Buffer.from(head.subarray(0, end));
+  const holdsTime = bytes.subarray(STAMP_OFFSET, STAMP_END).every((byte) => byte === 0);
+  if (holdsTime) bytes.write(`${PREFIX}${takenAt.toISOString()}`, STAMP_OFFSET, STAMP_BYTES, 'latin1');
+  if (isUnconfirmed) UNCONFIRMED.copy(bytes, STAMP_END);
+  return { bytes, holdsTime, endsInSha256: true };
 }
 
 /** Appends the SHA-256 with which a snapshot ends to the bytes of a database. */
@@ -82,10 +47,4 @@ export async function* withHash(database: AsyncIterable<Uint8Array>): AsyncGener
     yield chunk;
   }
   yield hash.digest();
-}
-
-function hasRoom(head: Buffer): boolean {
-  return (
-    head.readUInt32LE(MAGIC_OFFSET) === BOLT_MAGIC && head.subarray(STAMP_OFFSET, STAMP_END).every((byte) => byte === 0)
-  );
 }

@@ -40,8 +40,7 @@ export const hashicorpSnapshotReader: SnapshotReader = {
   folders: FOLDERS,
   find: findSnapshots,
   verifyArchive,
-  addTime: null,
-  markUnconfirmed: null,
+  stampHead: null,
   findIncrements: null,
 };
 

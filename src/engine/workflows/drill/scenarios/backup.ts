@@ -9,8 +9,7 @@ import { findProduct, SNAPSHOT_FORMATS } from '../../../products/index.ts';
 import { freePorts } from '../../../system/free-ports.ts';
 import { type RestoreOrder, restoreSnapshot } from '../../../operations/restore/restore.ts';
 import { verifySnapshotPath } from '../../../operations/snapshot/index.ts';
-import { receiveSnapshot } from '../../../operations/snapshot/receive.ts';
-import { saveStream, withTime } from '../../../operations/snapshot/save.ts';
+import { downloadSnapshot } from '../../../operations/snapshot/save.ts';
 import { audit } from '../finish.ts';
 import { readLocalDisks } from '../local-course.ts';
 import { memberList } from '../membership.ts';
@@ -128,8 +127,7 @@ async function saveSnapshot(stage: ServerStage): Promise<SavedSnapshot> {
   await stage.recorder.step(commandText('snapshot save', [], { output: SNAPSHOT_FILE }), () =>
     stage.live(async (cluster) => {
       const offer = await stage.until('a snapshot', () => cluster.takeSnapshot({ timeoutMs: CALL_MS }), CALL_MS);
-      // The restore verifies the file.
-      await saveStream(file, await withTime(receiveSnapshot(offer), new Date()), () => Promise.resolve());
+      await downloadSnapshot({ takeSnapshot: () => Promise.resolve(offer) }, file, {});
     }),
   );
   const toMs = stage.nowMs();
