@@ -13,6 +13,7 @@ import { localHost } from '../helpers/local-host.ts';
 import { writeRaftWal } from '../helpers/raft-wal-writer.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { onlyOnLinux, HOST_SCRIPTS } from '../helpers/linux-only.ts';
+import { type Batch, BatchReader, type Cursor } from '../../src/engine/workflows/repository/shipping/batch.ts';
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, at) => from + at);
 const dataOf = (index: number): Buffer => Buffer.alloc(index % 100 === 7 ? 20_000 : 300, `value ${index} `);
@@ -81,6 +82,22 @@ describe('the log of a member on another machine', function () {
     assert.ok(readBytes < 64_000, `${readBytes} bytes`);
     assert.deepEqual(await read(open(), 5, 30_000), range(5, 20_000));
   });
+
+  for (const count of [40, 80])
+    it(`reads a backlog of ${count} large entries from raft.db little more than once`, async () => {
+      const Data = Buffer.alloc(200_000);
+      const items = range(1, count).map(
+        (Index) =>
+          [boltCounter(Index), Buffer.from(encode({ Index, Term: Index === count ? 3 : 2, Type: 0, Data }))] as const,
+      );
+      writeBolt(path.join(dataDir, 'raft/raft.db'), [{ name: 'logs', items }]);
+      const rules: any = { needsSnapshot: () => false, isUndecodable: () => false };
+      await using reader = new BatchReader({ tail: open(), rules, commit: { term: 3, index: count } });
+      let cursor: Cursor = { index: 1, term: 2, digest: null };
+      while (cursor.index < count) cursor = ((await reader.read(cursor)) as Batch).tip;
+      const times = readBytes / fs.statSync(path.join(dataDir, 'raft/raft.db')).size;
+      assert.ok(times < 1.5, `${times} times`);
+    });
 
   it('reads the last leaf again if it was torn, also in its further pages', async () => {
     for (const last of [1, 300, 307]) {

@@ -8,7 +8,9 @@ import { toLogEntry } from '../disk/raft-log.ts';
 import { decodeVaultPosition } from '../disk/vault-state.ts';
 import { BoltEdge, decodeKey, listElements } from './bolt-edge.ts';
 
-const ENTRIES_AT_ONCE = 8192;
+/** With the unused ends of their pages, they still fit into one pass of `BoltEdge`. */
+const PART_BYTES = 3 << 20;
+const PART_ENTRIES = { first: 256, least: 4, most: 8192 };
 const ATTEMPTS = 3;
 
 interface StoredEntry {
@@ -16,17 +18,32 @@ interface StoredEntry {
   readonly stored: Buffer;
 }
 
+/** How many entries are asked for at once. A page shows its size only when it is read, so this goes by the last ones. */
+export class PartSize {
+  entries: number = PART_ENTRIES.first;
+
+  note(part: readonly StoredEntry[]): void {
+    if (part.length === 0) return;
+    const fitting = Math.floor((PART_BYTES * part.length) / part.reduce((sum, { stored }) => sum + stored.length, 0));
+    // A few small entries say little about the next ones.
+    const trusted = Math.max(this.entries, 8 * part.length);
+    this.entries = Math.max(PART_ENTRIES.least, Math.min(fitting, trusted, PART_ENTRIES.most));
+  }
+}
+
 export async function* readBoltTail(
   files: RemoteFiles,
   file: string,
   from: LogIndex,
   to: LogIndex,
+  size: PartSize,
 ): AsyncGenerator<ReplicatedEntry> {
   let last: StoredEntry | undefined;
   for (let failures = 0; failures < ATTEMPTS;) {
     const start = last?.entry.index ?? from;
-    const end = Math.max(start, Math.min(to, start + ENTRIES_AT_ONCE));
+    const end = Math.max(start, Math.min(to, start + size.entries));
     const part = await readTwice(new BoltEdge(files, file, 'logs'), start, end);
+    size.note(part);
     // The parts overlap by one entry, which shows if a new leader has replaced the log in between.
     if (last !== undefined && part.shift()?.stored.equals(last.stored) === false) return;
     for (const { entry } of part) yield entry;

@@ -5,7 +5,7 @@ import { findLayout } from '../disk/layout.ts';
 import { BoltLog } from '../disk/raft-boltdb/reader.ts';
 import { readVaultState } from '../disk/vault-state.ts';
 import type { HashicorpKind } from '../live/api.ts';
-import { readBoltTail, readVaultApplied } from './bolt-tail.ts';
+import { PartSize, readBoltTail, readVaultApplied } from './bolt-tail.ts';
 import { RaftWalTail } from './wal-tail.ts';
 
 /** The files are found and opened again for each read, because the server may have replaced them. */
@@ -34,6 +34,7 @@ export function openTail(directory: string): LogTail {
 
 export function openRemoteTail(kind: HashicorpKind, files: RemoteFiles, dataDir: string): LogTail {
   const wal = new RaftWalTail(files);
+  const partSize = new PartSize();
   const raft = path.posix.join(dataDir, kind === 'nomad' ? 'server/raft' : 'raft');
   // The directory is listed again only after a read has fallen short, which saves a round trip.
   let working: 'bolt' | 'wal' | null = null;
@@ -44,7 +45,9 @@ export function openRemoteTail(kind: HashicorpKind, files: RemoteFiles, dataDir:
       const store = working ?? ((await files.list(raft)).includes('raft.db') ? 'bolt' : 'wal');
       working = null;
       const entries =
-        store === 'bolt' ? readBoltTail(files, `${raft}/raft.db`, from, to) : wal.entries(`${raft}/wal`, from);
+        store === 'bolt'
+          ? readBoltTail(files, `${raft}/raft.db`, from, to, partSize)
+          : wal.entries(`${raft}/wal`, from);
       for await (const entry of entries) {
         if (entry.index >= to) working = store;
         yield entry;

@@ -18,7 +18,7 @@ import type { ObjectStore } from '../object-store.ts';
 import { type SaveOptions, saveToRepository, type ShippedLog } from '../save.ts';
 import { nameSegment, toRecentName, toTip } from '../segment.ts';
 import type { BackedUpCluster } from '../source.ts';
-import { addOmitted, type Batch, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
+import { addOmitted, type Batch, BatchReader, type Cursor, isAtCursor, type NoBatch, readBatch } from './batch.ts';
 import { type CommitState, contradicts, findBreak, findStoredEnd, type OwnEntry } from './continuity.ts';
 import { Lookout } from './lookout.ts';
 import type { ShippedMember } from './member.ts';
@@ -92,13 +92,7 @@ export class Shipper {
     const now = this.clock.read();
     if (this.state.name === 'resuming') yield* this.resume(round);
     this.apply({ type: 'asked', index: round.state.index, at: performance.now() });
-    while (isFollowing(this.state)) {
-      const { history } = this.state;
-      const batch = isContradicted(history, round) ? 'diverged' : await read(round.member, history.cursor, commit);
-      if (typeof batch === 'string') this.apply({ type: 'read', outcome: batch });
-      else yield await this.upload(history, batch, now);
-      if (typeof batch === 'string' || batch.tip.index >= (commit?.index ?? 0)) break;
-    }
+    yield* this.catchUp(round, commit, now);
     if (this.state.name === 'needs-snapshot') yield await this.begin(this.state.reason, round, commit);
     // An override counts for the cluster that the operator saw, and not for one that replaces it months later.
     if (this.state.name === 'shipping') this.options = { ...this.options, overrides: [] };
@@ -117,6 +111,17 @@ export class Shipper {
   checkRepository(): void {
     const reason = isFollowing(this.state) ? this.lookout.findBreak(this.state.history) : null;
     if (reason !== null) this.apply({ type: 'no-history', reason });
+  }
+
+  private async *catchUp(round: Round, commit: LogPosition | null, now: ClockReading): AsyncGenerator<ShipperEvent> {
+    await using reader = commit && new BatchReader({ tail: round.member.tail, rules: round.member.rules, commit });
+    while (isFollowing(this.state)) {
+      const { history } = this.state;
+      const batch = isContradicted(history, round) ? 'diverged' : await orWaiting(reader?.read(history.cursor));
+      if (typeof batch === 'string') return this.apply({ type: 'read', outcome: batch });
+      yield await this.upload(history, batch, now);
+      if (batch.tip.index >= (commit?.index ?? 0)) return;
+    }
   }
 
   private async *resume({ source, member, state }: Round): AsyncGenerator<ShipperEvent> {
@@ -214,13 +219,13 @@ async function readCommit({ member, state: { term, index } }: Round): Promise<Lo
   return term == null ? ((await member.tail.readApplied?.()) ?? null) : { term, index };
 }
 
-async function read(
-  { tail, rules }: ShippedMember,
-  cursor: Cursor,
-  commit: LogPosition | null,
-): Promise<Batch | NoBatch> {
+function read({ tail, rules }: ShippedMember, cursor: Cursor, commit: LogPosition | null): Promise<Batch | NoBatch> {
+  return orWaiting(commit === null ? undefined : readBatch(tail, cursor, commit, rules));
+}
+
+async function orWaiting(reading: Promise<Batch | NoBatch> | undefined): Promise<Batch | NoBatch> {
   try {
-    return commit === null ? 'waiting' : await readBatch(tail, cursor, commit, rules);
+    return (await reading) ?? 'waiting';
   } catch (error) {
     // The server was rewriting or purging the file. If that is not all, the backup is reported as falling behind.
     if (error instanceof CorruptDataError || error instanceof UnreadableError) return 'waiting';
