@@ -7,6 +7,7 @@ import { manner } from './frame/output-options.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './frame/output.ts';
 import { withoutSecrets } from './frame/hide-secrets.ts';
 import { noteCommandLine } from './frame/typed-command.ts';
+import { nameFailedWrites } from '../engine/system/full-disk.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */
 export interface BundledCommands {
@@ -20,6 +21,7 @@ export interface BundledCommands {
 export async function main(words: string[], root: URL, carried?: BundledCommands): Promise<void> {
   settings.enableAutoTranspile = false;
   noteCommandLine(words, root);
+  nameFailedWrites();
   let run: Run = { command: '', version: 'unknown', startedAt: new Date() };
   try {
     const config = await Config.load({ root: fileURLToPath(root), userPlugins: false, devPlugins: false, ...carried });

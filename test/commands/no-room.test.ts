@@ -3,6 +3,9 @@ import { execFileSync } from 'node:child_process';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { toFailure } from '../../src/cli/frame/failure.ts';
+import { nameFailedWrites } from '../../src/engine/system/full-disk.ts';
 import { saveStream } from '../../src/engine/operations/snapshot/save.ts';
 import { writeOnHost } from '../../src/engine/sites/paths/remote-files.ts';
 import { ensureBuilt, ROOT, runJson } from '../helpers/cli.ts';
@@ -70,6 +73,43 @@ describeWithOwnMounts('a copy that does not fit', import.meta.filename, () => {
   it('is not fetched from a host to its end', () => {
     mounts.disk(small, '2m');
     assertRefused(['snapshot', 'verify', `host:${cwd}/large`], /the copy of host:/, { TMPDIR: small });
+  });
+
+  it('is not unpacked, and the temporary directory is named as the operator knows it', () => {
+    mounts.disk(small, '2m');
+    execFileSync('tar', ['czf', 'n1.tgz', 'large'], { cwd });
+    const { code, envelope } = runJson(['inspect', 'member', 'n1.tgz'], { cwd, env: { TMPDIR: small } });
+    assert.equal(code, 4, JSON.stringify(envelope));
+    assert.match(JSON.stringify(envelope), /free in [^ ]*\/small, .*set TMPDIR/);
+  });
+
+  it('names its directory, however it was written and although it is gone', async () => {
+    mounts.disk(small, '8k');
+    const [file, bytes] = [path.join(small, 'gone/file'), Buffer.alloc(20_000)];
+    const inFile = (write: (fd: number) => unknown) => async () => {
+      const fd = fs.openSync(file, 'w');
+      try {
+        for (;;) write(fd);
+      } finally {
+        fs.closeSync(fd);
+      }
+    };
+    nameFailedWrites();
+    for (const write of [
+      inFile((fd) => fs.writeSync(fd, bytes)),
+      inFile((fd) => fs.writeFileSync(fd, bytes.toString())),
+      async () => fs.writeFileSync(file, bytes.toString()),
+      async () => fs.appendFileSync(file, bytes),
+      async () => fs.copyFileSync(path.join(cwd, 'large'), file),
+      () => fs.promises.writeFile(file, [bytes]),
+      () => pipeline([bytes, bytes, bytes], fs.createWriteStream(file)),
+    ]) {
+      fs.mkdirSync(path.dirname(file));
+      const error = await write().catch((thrown: unknown) => thrown);
+      fs.rmSync(path.dirname(file), { recursive: true });
+      const { exit, body } = toFailure(error, 'any');
+      assert.deepEqual([exit, body.message], [4, `no-space: the disk is full at ${small}`], String(write));
+    }
   });
 
   it('is not sent to a host', async () => {

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { toBackedUpCluster } from '../../src/engine/workflows/repository/source.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { skipUnlessLinux } from '../helpers/linux-only.ts';
+import { explainFullDisk } from '../../src/engine/system/full-disk.ts';
 
 const SOURCE = new URL('../../src/engine/workflows/repository/source.ts', import.meta.url).href;
 
@@ -55,8 +56,10 @@ describe('the scratch space of a backup', () => {
       yield Buffer.alloc(100_000);
     }
     await assert.rejects(
-      download(async () => ({ chunks })).finally(() => (fs.promises.open = open)),
-      { message: /has no room for the snapshot/, hint: /--scratch/ },
+      download(async () => ({ chunks }))
+        .catch((error: unknown) => Promise.reject(explainFullDisk(error)))
+        .finally(() => (fs.promises.open = open)),
+      { message: `no-space: the disk is full at ${scratch}`, hint: /--scratch/ },
     );
   });
 });

@@ -7,6 +7,7 @@ import { showOnStderr } from './output-options.ts';
 import { isTerminal } from './output.ts';
 import type { Style } from '../render/style.ts';
 import { findDenial } from '../../engine/system/denial.ts';
+import { explainFullDisk } from '../../engine/system/full-disk.ts';
 
 /** Shortest part of a cluster id that confirms. */
 export const CONFIRM_CHARS = 8;
@@ -147,11 +148,15 @@ export abstract class ChangeCommand<T> extends BaseCommand<T> {
     if (soFar !== undefined) this.soFar = soFar;
   }
 
-  /** The exit code of a missing right must not hide that something may have changed. */
+  /** The exit code of a missing right or a full disk must not hide that something may have changed. */
   protected override errorToReport(error: unknown): unknown {
-    if (this.underWay === null || error instanceof InspectorError || findDenial(error) === null) return error;
+    if (this.underWay === null) return error;
+    const isDenied = !(error instanceof InspectorError) && findDenial(error) !== null;
+    if (!isDenied && explainFullDisk(error) === error) return error;
     return withPartialResult(
-      new PartlyDoneError('a missing right has stopped the change', RUN_AGAIN, { cause: error }),
+      new PartlyDoneError(`${isDenied ? 'a missing right' : 'a full disk'} has stopped the change`, RUN_AGAIN, {
+        cause: error,
+      }),
       { data: this.soFar(), next: [this.underWay] },
     );
   }

@@ -25,6 +25,7 @@ import { type OutputOptions } from './output-options.ts';
 import { ClosedPipe, writeAll, writeError } from './output.ts';
 import { wrapAfter } from '../render/style.ts';
 import { explainDenial, findDenial } from '../../engine/system/denial.ts';
+import { explainFullDisk, findFullDisk, isDiskFull } from '../../engine/system/full-disk.ts';
 
 /** A thrown error, as the text to print and the exit code. */
 export interface Failure {
@@ -60,11 +61,11 @@ export function withMoreData(error: InspectorError, more: object): InspectorErro
 }
 
 /**
- * Classifies an error. Our own errors are used as they are, a missing right is explained, oclif's parse errors become
- * usage errors, and anything else is a bug.
+ * Classifies an error. Our own errors are used as they are, a missing right or a full disk is explained, oclif's parse
+ * errors become usage errors, and anything else is a bug.
  */
 export function toFailure(thrown: unknown, command: string): Failure {
-  const explained = explainDenial(thrown);
+  const explained = explainFullDisk(explainDenial(thrown));
   if (explained instanceof InspectorError) return ownFailure(explained, PARTIAL_RESULTS.get(thrown as Error));
   if (isParseError(thrown)) {
     const usage = new UsageError(describeParseError(thrown), 'See its help', {
@@ -81,17 +82,18 @@ export function toFailure(thrown: unknown, command: string): Failure {
   return { exit: EXIT.bug, body, next: [], ...(error.stack === undefined ? {} : { stack: error.stack }) };
 }
 
-/** An error that was caused by a missing right keeps its exit code and its advice, and names that right too. */
+/** An error that was caused by a missing right or a full disk keeps its exit code and its advice, and names that too. */
 function ownFailure(error: InspectorError, partial: PartialResult | undefined): Failure {
   // The way on of a command that was overtaken may no longer be right.
   const { data, next } = (error instanceof OvertakenError ? null : partial) ?? { data: null, next: error.next };
-  const denial = findDenial(error);
+  const full = findFullDisk(error);
+  const cause = findDenial(error) ?? full;
   const body = plainBody(errorBody(error));
-  if (denial !== null && denial !== error) {
-    const fact = denial.message === error.message ? '' : `${denial.message}. `;
-    body.hint = `${body.hint}\n${fact}${denial.hint}`.trimStart();
+  if (cause !== null && cause !== error) {
+    const said = full?.reason ?? cause.message;
+    body.hint = `${body.hint}\n${said === error.message ? '' : `${said}. `}${cause.hint}`.trimStart();
   }
-  return { exit: error.exitCode, body, lines: error.lines, data, next: formatNext([...(denial?.next ?? []), ...next]) };
+  return { exit: error.exitCode, body, lines: error.lines, data, next: formatNext([...(cause?.next ?? []), ...next]) };
 }
 
 /**
@@ -252,7 +254,7 @@ export async function presentFailure(failure: Failure, run: Run, manner: OutputO
     try {
       writeAll(1, manner.format === 'yaml' ? await toYaml(envelope) : `${toJson(envelope, indent)}\n`);
     } catch (error) {
-      if (!(error instanceof ClosedPipe)) throw error;
+      if (!(error instanceof ClosedPipe) && !isDiskFull(error)) throw error;
     }
   }
   showFailure(failure, manner);

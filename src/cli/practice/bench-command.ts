@@ -18,6 +18,7 @@ import { countFlag, durationFlag, outputFlag, sizeFlag, textFlag, type Values } 
 import { phaseLines, toolProgram } from './lab-frame.ts';
 import { createProgressDisplay } from '../frame/progress.ts';
 import { benchLines } from '../render/bench.ts';
+import { isDiskFull } from '../../engine/system/full-disk.ts';
 
 /** The flags of every benchmark. */
 export const benchFlags = {
@@ -134,6 +135,7 @@ function saveRecord(file: string, record: BenchRecord): void {
   try {
     fs.writeFileSync(file, `${JSON.stringify(record, null, 2)}\n`, { flag: 'wx', flush: true });
   } catch (cause) {
+    if (isDiskFull(cause)) fs.rmSync(file, { force: true });
     throw cannotWrite(file, cause);
   }
 }

@@ -34,6 +34,7 @@ import { refuseRepositoryWithLog } from '../../engine/operations/replay/reposito
 import { findingLines } from '../../cli/render/screen.ts';
 import type { FetchedBackup } from '../../engine/workflows/repository/fetch.ts';
 import { explainDenial } from '../../engine/system/denial.ts';
+import { explainFullDisk } from '../../engine/system/full-disk.ts';
 
 type RestoreData = RestoreReport & { replay?: { edge?: EdgeRow[] } };
 
@@ -142,8 +143,8 @@ hosts.`;
       // The operator can accept a snapshot without a checksum. Suggest a preview with that override.
       if (error instanceof RefusedError && error.rule === UNVERIFIED)
         throw withPartialResult(error, { data: null, next: [withFlags(preview, { override: UNVERIFIED })] });
-      // A restore that fails removes what it has built, so a missing right leaves nothing partly done.
-      throw explainDenial(error);
+      // A restore that fails removes what it has built, so a missing right or a full disk leaves nothing partly done.
+      throw explainFullDisk(explainDenial(error));
     });
     const findings = [...(replay?.findings ?? []), ...((await record?.(report)) ?? [])];
     return {

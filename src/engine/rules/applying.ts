@@ -81,12 +81,13 @@ export const APPLYING = {
     },
     'no-space': {
       cause:
-        "There is no room for the backup, the result, a rehearsal's copy or `node rekey`. For a running etcd, the " +
+        'The disk of the named directory is full or would become so, or its quota is used up. For a running etcd, the ' +
         'database is full.',
-      remedy: 'Free some space, on a host with `recover clean`, or use `--backup-dir`, `--into` or `--scratch`.',
+      remedy:
+        'Free some space, on a host with `recover clean`, or use `--backup-dir`, `--into`, `--scratch` or `TMPDIR`.',
     },
     'not-possible': {
-      cause: 'The files belong to another user and you are not root, or the disk is full, read-only or not accessible.',
+      cause: 'The files belong to another user and you are not root, or the disk is read-only or not accessible.',
       remedy: 'Follow the hint, then run the command again.',
     },
     'confirm-mismatch': {

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import { runSync } from './process.ts';
 import { orElse } from './or-else.ts';
+import { isDiskFull } from './full-disk.ts';
 
 /** The metadata of a file, as from `lstat`: links are not followed. */
 export interface FileFacts {
@@ -123,7 +124,7 @@ const SYSTEM: FileOps = {
       return true;
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      if (code === 'EEXIST' || code === 'ENOENT' || code === 'EACCES' || code === 'ENOSPC') throw error;
+      if (code === 'EEXIST' || code === 'ENOENT' || code === 'EACCES' || isDiskFull(error)) throw error;
       fs.rmSync(to, { force: true });
       return false;
     }

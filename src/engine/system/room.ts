@@ -1,14 +1,11 @@
 // A copy that fills a disk of this machine can end a server that shares it, even if the copy is removed at once.
 import fs from 'node:fs';
-import path from 'node:path';
-import { RefusedError } from '../errors.ts';
 import { showSize } from '../model/measure-words.ts';
+import { findExisting, locate, NoRoomError } from './full-disk.ts';
 import { orElse } from './or-else.ts';
 
 const MAX_RESERVE_BYTES = 16 * 1024 * 1024;
 const RESERVED_SHARE = 0.02;
-
-export const OTHER_SCRATCH = 'Free some space there, or name a directory with more room with --scratch or TMPDIR';
 
 /** The room for one copy. A little of the disk always stays free. */
 export class Room {
@@ -18,11 +15,14 @@ export class Room {
   /**
    * @param directory It need not exist yet.
    * @param what Begins the sentence "… needs".
+   * @param hint A temporary directory has its own.
+   * @param reserveBytes What stays free, if that is not to depend on the size of the disk.
    */
   constructor(
     private readonly directory: string,
     private readonly what: string,
-    private readonly hint: string,
+    private readonly hint = 'Free some space there, or choose another disk',
+    private readonly reserveBytes?: number,
   ) {}
 
   /** For a copy whose size is known. @throws {RefusedError} `no-space`. */
@@ -44,17 +44,16 @@ export class Room {
   }
 
   private measure(): { freeBytes: number; reserve: number } {
-    let existing = path.resolve(this.directory);
-    while (!fs.existsSync(existing) && existing !== path.dirname(existing)) existing = path.dirname(existing);
-    const disk = orElse(() => fs.statfsSync(existing), null);
+    const disk = orElse(() => fs.statfsSync(findExisting(this.directory)), null);
     // Some network file systems report no size. A write then fails by itself.
     if (disk === null || disk.blocks === 0) return { freeBytes: Infinity, reserve: 0 };
-    const reserve = Math.min(MAX_RESERVE_BYTES, Math.ceil(disk.blocks * disk.bsize * RESERVED_SHARE));
+    const reserve =
+      this.reserveBytes ?? Math.min(MAX_RESERVE_BYTES, Math.ceil(disk.blocks * disk.bsize * RESERVED_SHARE));
     return { freeBytes: disk.bavail * disk.bsize, reserve };
   }
 
-  private refusal(freeBytes: number, needed: string): RefusedError {
-    const problem = `${showSize(freeBytes)} are free in ${this.directory}, and ${this.what} needs ${needed}`;
-    return new RefusedError('no-space', problem, this.hint);
+  private refusal(freeBytes: number, needed: string): NoRoomError {
+    const { directory, hint = this.hint } = locate(this.directory);
+    return new NoRoomError(`${showSize(freeBytes)} are free in ${directory}, and ${this.what} needs ${needed}`, hint);
   }
 }

@@ -15,6 +15,9 @@ const BOMB_RATIO = 200;
 /** More than any of the supported systems can hold in memory. */
 const MAX_PLAIN_BYTES = 2 ** 40;
 
+/** @param position How far the file has been read. */
+export type CheckSize = (plainBytes: number, position: number) => void;
+
 export interface PlainStream {
   /** The uncompressed bytes. @throws {CorruptDataError} If the stream is damaged, truncated, or a bomb. */
   chunks: AsyncGenerator<Buffer>;
@@ -27,7 +30,7 @@ export interface PlainStream {
  * @param checkSize Replaces the checks that suit a snapshot, namely the limit on the compression ratio and that nothing
  * follows the stream. A data directory has large files of zeros, and some versions of tar pad their output.
  */
-export function readGzip(source: FileSource, checkSize?: (plainBytes: number) => void): PlainStream {
+export function readGzip(source: FileSource, checkSize?: CheckSize): PlainStream {
   const gunzip = zlib.createGunzip({ chunkSize: chunkBytes(source) });
   return { chunks: decompress(source, gunzip, 0, source.size, checkSize), position: () => gunzip.bytesWritten };
 }
@@ -42,7 +45,7 @@ export function readDeflated(
   source: FileSource,
   from: number,
   to: number,
-  checkSize?: (plainBytes: number) => void,
+  checkSize?: CheckSize,
 ): AsyncGenerator<Buffer> {
   return decompress(source, zlib.createInflateRaw({ chunkSize: chunkBytes(source) }), from, to, checkSize);
 }
@@ -65,7 +68,7 @@ async function* decompress(
   stream: zlib.Gunzip,
   from: number,
   to: number,
-  checkSize?: (plainBytes: number) => void,
+  checkSize?: CheckSize,
 ): AsyncGenerator<Buffer> {
   let plainBytes = 0;
   try {
@@ -73,7 +76,7 @@ async function* decompress(
     for await (const chunk of stream as AsyncIterable<Buffer>) {
       plainBytes += chunk.length;
       if (checkSize === undefined) refuseBomb(source, plainBytes, stream.bytesWritten);
-      else checkSize(plainBytes);
+      else checkSize(plainBytes, from + stream.bytesWritten);
       yield chunk;
     }
   } catch (cause) {
@@ -99,11 +102,22 @@ function* ownChunks(source: FileSource, from: number, to: number): Generator<Buf
   }
 }
 
-/** @throws {CorruptDataError} If the compression ratio is higher than that of any real snapshot. */
-export function refuseBomb(source: FileSource, plainBytes: number, packedBytes: number): void {
-  const isBomb = plainBytes > BOMB_FREE_BYTES && plainBytes > packedBytes * BOMB_RATIO;
+/** The archive may be intact, but is not read further. */
+export class BombError extends CorruptDataError {}
+
+/**
+ * @param freeBytes Up to this size, any ratio is accepted.
+ * @throws {BombError} If the compression ratio is higher than that of any real data.
+ */
+export function refuseBomb(
+  source: FileSource,
+  plainBytes: number,
+  packedBytes: number,
+  freeBytes = BOMB_FREE_BYTES,
+): void {
+  const isBomb = plainBytes > freeBytes && plainBytes > packedBytes * BOMB_RATIO;
   if (!isBomb && plainBytes <= MAX_PLAIN_BYTES) return;
-  throw new CorruptDataError(
+  throw new BombError(
     source.name,
     packedBytes,
     `${packedBytes} bytes unpack to more than ${plainBytes}, and the limit is ${BOMB_RATIO} times: a decompression bomb, not read further`,

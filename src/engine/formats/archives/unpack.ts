@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { FileSource } from '../../system/file-source.ts';
 import type { ArchiveEntry, EntrySink } from './entry.ts';
-import { readUncompressed, readGzip, readZlib } from './gzip.ts';
+import { type CheckSize, readUncompressed, readGzip, readZlib } from './gzip.ts';
 import { readLzw } from './lzw.ts';
 import { readTar } from './tar.ts';
 import { readZip } from './zip.ts';
@@ -16,10 +16,11 @@ export interface UnpackDirectory extends Disposable {
   readonly files: readonly string[];
   readonly bytes: number;
   /** See `readGzip`. */
-  readonly checkSize?: (plainBytes: number) => void;
+  readonly checkSize?: CheckSize;
   /**
    * @throws {CorruptDataError} If the entry is refused or the archive is a bomb.
-   * @throws {UnreadableError} If the disk has no space left.
+   * @throws {UnreadableError} If it is too large, or cannot be written.
+   * @throws {RefusedError} `no-space`.
    */
   readonly open: (entry: ArchiveEntry) => EntrySink;
 }

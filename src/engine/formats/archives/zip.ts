@@ -2,7 +2,7 @@ import zlib from 'node:zlib';
 import { CorruptDataError, UnreadableError } from '../../errors.ts';
 import type { FileSource } from '../../system/file-source.ts';
 import { type ArchiveEntry, type EntrySink, TruncatedArchiveError } from './entry.ts';
-import { readUncompressed, readDeflated } from './gzip.ts';
+import { type CheckSize, readUncompressed, readDeflated } from './gzip.ts';
 
 // PKWARE APPNOTE 6.3.10; all numbers are little-endian. The directory at the end of the file is authoritative. The
 // local header of an entry is read only to find where its content begins.
@@ -43,7 +43,7 @@ interface ZipEntry extends ArchiveEntry {
 export async function readZip(
   source: FileSource,
   open: (entry: ArchiveEntry) => EntrySink,
-  checkSize?: (plainBytes: number) => void,
+  checkSize?: CheckSize,
 ): Promise<void> {
   for (const entry of readZipDirectory(source)) {
     if (entry.kind === 'symlink') entry.link = await readLinkTarget(source, entry);
@@ -56,7 +56,7 @@ export async function readZip(
 async function* readContent(
   source: FileSource,
   { name, method, offset, end, crc32 }: ZipEntry,
-  checkSize?: (plainBytes: number) => void,
+  checkSize?: CheckSize,
 ): AsyncGenerator<Buffer> {
   const shown = JSON.stringify(name);
   if (method !== METHOD.stored && method !== METHOD.deflated)

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import { ChildProcess, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -7,8 +7,11 @@ import { run } from '../../system/process.ts';
 import { listFiles } from '../../system/tree.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { removeIfKilled } from '../../system/remove-at-end.ts';
+import { noteScratchParent } from '../../system/full-disk.ts';
 
 const OUTPUT_TAIL_BYTES = 16 * 1024;
+/** As Go words it, often after the file. */
+const FULL_DISK = /(?:(\/[^\s"]+): )?(no space left on device|disk quota exceeded)/;
 const STOP_MS = 10_000;
 const READY_INTERVAL_MS = 50;
 /** Vault's program has 400 MB, which a cold disk takes long to read. */
@@ -194,12 +197,26 @@ export class ChildServer {
       throw new UnreachableError(
         `${this.name} ended as soon as it was started (${how}): ${this.lastLines()}`,
         LOG_HINT,
+        this.findCause(),
       );
     };
     if (await waitUntil(check, { timeoutMs, intervalMs: READY_INTERVAL_MS })) return;
     await this.kill();
     const seconds = Math.round(timeoutMs / 1000);
-    throw new UnreachableError(`${this.name} did not serve within ${seconds} s: ${this.lastLines()}`, LOG_HINT);
+    throw new UnreachableError(
+      `${this.name} did not serve within ${seconds} s: ${this.lastLines()}`,
+      LOG_HINT,
+      this.findCause(),
+    );
+  }
+
+  /** The error of the system, if a server on this machine has found its disk full. */
+  private findCause(): ErrorOptions {
+    const [said, file, words] = (this.child instanceof ChildProcess && FULL_DISK.exec(this.outputTail())) || [];
+    if (said === undefined) return {};
+    return {
+      cause: Object.assign(new Error(said), { code: words?.includes('quota') ? 'EDQUOT' : 'ENOSPC', path: file }),
+    };
   }
 
   /** Sends SIGTERM, followed by SIGKILL if the server ignores it. Resolves when the process has exited. */
@@ -234,6 +251,7 @@ export async function withScratch<T>(
   work: (directory: string) => Promise<T>,
 ): Promise<T> {
   let directory: string;
+  noteScratchParent(parent);
   try {
     directory = fs.mkdtempSync(path.resolve(parent, `raft-inspector-${purpose}-`));
   } catch (cause) {

@@ -11,6 +11,7 @@ import { buildResult, checkResult, otherFilesystem } from './build.ts';
 import { Journal, type JournalEvent, type PlanProgress } from './journal.ts';
 import { JOURNAL } from './work-area.ts';
 import type { LocalWorld, RecoveryJob } from './world.ts';
+import { findFullDisk } from '../../system/full-disk.ts';
 
 /** The finding of a check that did not refuse. `ok` is null if it could not be made. An empty string is not shown. */
 export type CheckOutcome = string | Pick<CheckLine, 'ok' | 'detail'>;
@@ -206,12 +207,9 @@ export async function withRunLock<T>(place: string, world: LocalWorld, work: () 
 }
 
 const CONTINUES = 'Nothing is lost, and the next run continues where this one stopped.';
-const FREE_SPACE = `${CONTINUES} Free some space first`;
 const AS_OWNER = 'Run it as root, or as the user that owns the directory and the one above it';
 
 const WORDS: Readonly<Record<string, readonly [problem: string, hint: string]>> = {
-  ENOSPC: ['the disk is full', FREE_SPACE],
-  EDQUOT: ['the quota is used up', FREE_SPACE],
   EROFS: [
     'the filesystem is mounted read-only',
     'Mount it writable (a failing disk remounts itself read-only: copy it first), or use --into',
@@ -230,6 +228,8 @@ export function systemFailure(error: unknown, when: 'before' | 'within'): unknow
   if (error instanceof UnreachableError && when === 'within')
     return new PartialError(error.message, `${CONTINUES} Give it a longer --timeout`, { cause: error });
   if (error instanceof InspectorError || typeof code !== 'string') return error;
+  const full = findFullDisk(error);
+  if (full !== null) return when === 'before' ? full : new PartialError(full.reason, CONTINUES, { cause: error });
   const [problem, hint] = WORDS[code] ?? [`${code} from the system`, `${CONTINUES} Remove the cause first`];
   const message = `${problem}${file === undefined ? '' : ` at ${file}`}`;
   return when === 'before'

@@ -5,6 +5,7 @@ import type { Isolation, SnapshotPhase } from '../../model/verify-report.ts';
 import { timeStep } from '../../system/time-step.ts';
 import type { Verdict } from './verdict.ts';
 import { explainDenial } from '../../system/denial.ts';
+import { findFullDisk } from '../../system/full-disk.ts';
 
 /** The phases that every rehearsal has. */
 type ServerPhase = 'start' | 'unseal';
@@ -55,7 +56,9 @@ export class LocalRehearsal<Phase extends string> {
       const running = await this.serve(prepared);
       return await prepared.check(running);
     } catch (error) {
-      // A right that this user lacks says nothing about what is rehearsed.
+      // A full disk, or a right that this user lacks, says nothing about what is rehearsed.
+      const full = findFullDisk(error);
+      if (full !== null) throw full;
       if (explainDenial(error) instanceof PermissionError && !this.subject.isUnproven(error as Error)) throw error;
       const verdict = error instanceof Error ? this.subject.judge(error, this.describe(error)) : null;
       if (verdict === null) throw error;

@@ -29,7 +29,7 @@ import type { SnapshotPhase } from '../../model/verify-report.ts';
 import { findProduct, loadReaders, productNamed, SNAPSHOT_FORMATS } from '../../products/index.ts';
 import type { Product } from '../../products/product.ts';
 import { scratchRoom } from '../../sites/paths/unpack-room.ts';
-import { OTHER_SCRATCH, Room } from '../../system/room.ts';
+import { Room } from '../../system/room.ts';
 import { retry } from '../../system/wait.ts';
 import type { Replay } from '../replay/plan.ts';
 import { restoreSnapshot, UNVERIFIED } from '../restore/restore.ts';
@@ -248,7 +248,5 @@ export function callOptions({ startMs, snapshot }: RestoredCopy): { timeoutMs: n
 
 /** Besides the restored state, there may be a snapshot that the server takes of it, and the archive of that. */
 function refuseLackOfRoom(root: string, snapshot: SnapshotFileReport): void {
-  new Room(path.dirname(root), 'the rehearsal', OTHER_SCRATCH).require(
-    2 * stateBytes(snapshot) + snapshot.bytes + SPARE_BYTES,
-  );
+  new Room(path.dirname(root), 'the rehearsal').require(2 * stateBytes(snapshot) + snapshot.bytes + SPARE_BYTES);
 }

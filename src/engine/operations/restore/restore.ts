@@ -33,6 +33,7 @@ import { openSnapshot, verifyOne } from '../snapshot/one-snapshot.ts';
 
 /** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
 const SUFFIX = '.restore';
+const ELSEWHERE = 'Free some space there, or restore into another directory';
 
 /**
  * Creates a directory completely or not at all. `build` fills a temporary one on the same filesystem, which is synced,
@@ -232,13 +233,6 @@ export async function restoreSnapshot(
   return { ...report, snapshot, asOf: replay.asOf, replay: { ...replay.report, state } };
 }
 
-/** A member for another machine is built in scratch space. */
-function roomAt(target: string, into: string): Room {
-  const hint =
-    target === into ? 'Free some space there, or restore into another directory' : 'Set TMPDIR to a larger disk';
-  return new Room(target, 'the restored member', hint);
-}
-
 async function restoreFrom(
   { file, snapshot, log }: Replayed,
   request: RestoreRequest,
@@ -259,7 +253,7 @@ async function restoreFrom(
     ...recipe.facts,
   };
   // A simulated disk fails its writes by itself.
-  if (ops === REAL_FILES) roomAt(target, request.into).require(stateBytes(snapshot));
+  if (ops === REAL_FILES) new Room(target, 'the restored member', ELSEWHERE).require(stateBytes(snapshot));
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
   await buildAtomically(

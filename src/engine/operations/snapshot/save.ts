@@ -10,6 +10,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
+import { withWrittenFile } from '../../system/full-disk.ts';
 import { Room } from '../../system/room.ts';
 import { verifySnapshotPath } from './index.ts';
 import { type ReceiveLimits, receiveSnapshot, SILENCE_MS } from './receive.ts';
@@ -42,7 +43,7 @@ export async function saveStream(
     await using handle = await fs.promises.open(aside, 'wx', 0o600).catch((cause: unknown) => {
       throw cannotWrite(file, cause);
     });
-    const room = new Room(directory, 'the snapshot', 'Free some space there, or choose another disk');
+    const room = new Room(directory, 'the snapshot');
     for await (const chunk of chunks) {
       room.take(chunk.length);
       await handle.writeFile(chunk);
@@ -54,6 +55,8 @@ export async function saveStream(
     linkNew(aside, file);
     syncDirectory(directory);
     return { path: file, bytes };
+  } catch (error) {
+    throw withWrittenFile(error, aside);
   } finally {
     fs.rmSync(aside, { force: true });
   }

@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { CorruptDataError, UnknownStoreError, UnreadableError, UsageError } from '../../errors.ts';
 import { TruncatedArchiveError } from '../../formats/archives/entry.ts';
+import { BombError } from '../../formats/archives/gzip.ts';
 import { detectPacking, detectFormat } from '../../formats/archives/signature.ts';
 import { type Packing, unpack, type UnpackDirectory } from '../../formats/archives/unpack.ts';
 import { FileSource, isFile } from '../../system/file-source.ts';
@@ -51,7 +52,7 @@ function asUnreadable({ name, size }: FileSource, cause: CorruptDataError): Unre
   if (cause instanceof TruncatedArchiveError)
     return new UnreadableError(name, `the archive is cut short after ${size} bytes`, TRUNCATED_HINT, { cause });
   const hint =
-    cause instanceof RefusedEntryError
+    cause instanceof RefusedEntryError || cause instanceof BombError
       ? 'Nothing was unpacked. If you trust it, unpack it yourself and pass the directory'
       : 'Only unencrypted zip, tar and tar.gz archives can be read. Compare its size and checksum with the original';
   return new UnreadableError(name, cause.problem, hint, { cause });

@@ -16,6 +16,7 @@ import { noteNeighbours } from '../../system/neighbours.ts';
 import { mayHaveIncrements } from '../../model/increments.ts';
 import { noteLockedCopy } from '../../system/proc.ts';
 import { shellScript } from '../../system/shell-script.ts';
+import { findFullDisk } from '../../system/full-disk.ts';
 import { Room } from '../../system/room.ts';
 import { hashFile } from '../../system/tree.ts';
 import { showSize } from '../../model/measure-words.ts';
@@ -180,7 +181,7 @@ async function download(
     stop.abort(new HostError(host.name, 'timeout', message, 'Check its disks and the network'));
   }, IDLE_MS);
   let bytes = 0;
-  const room = new Room(path.dirname(file), `the copy of ${shown(place)}`, 'Set TMPDIR to a larger disk');
+  const room = new Room(path.dirname(file), `the copy of ${shown(place)}`);
   const output = new Transform({
     transform(chunk: Buffer, _encoding, done): void {
       idle.refresh();
@@ -199,7 +200,7 @@ async function download(
   const out = fs.createWriteStream(file, { mode: 0o600 }).once('error', (cause: NodeJS.ErrnoException) => {
     if (cause.syscall === undefined) return;
     const problem = `cannot be copied to the temporary directory: ${cause.code}`;
-    stop.abort(new UnreadableError(shown(place), problem, 'Set TMPDIR to a larger disk'));
+    stop.abort(findFullDisk(cause) ?? new UnreadableError(shown(place), problem, 'Set TMPDIR to another disk'));
   });
   const [ran, written] = await Promise.allSettled([
     host.run(script, args, { asLoginUser, output, signal: stop.signal }),

@@ -3,10 +3,12 @@ import path from 'node:path';
 import os from 'node:os';
 import { CorruptDataError, UnreadableError } from '../../errors.ts';
 import { type ArchiveEntry, DISCARD, type EntrySink } from '../../formats/archives/entry.ts';
-import { refuseBomb } from '../../formats/archives/gzip.ts';
+import { type CheckSize, refuseBomb } from '../../formats/archives/gzip.ts';
 import type { MakeRoom, UnpackDirectory } from '../../formats/archives/unpack.ts';
 import type { FileSource } from '../../system/file-source.ts';
 import { removeIfKilled } from '../../system/remove-at-end.ts';
+import { findFullDisk, noteScratchParent } from '../../system/full-disk.ts';
+import { Room } from '../../system/room.ts';
 
 const MAX_ENTRIES = 20_000;
 /** The limit on the bytes that an archive stores, which does not count the holes of sparse files. */
@@ -15,6 +17,8 @@ export const MAX_UNPACKED_BYTES = 64 * 1024 ** 3;
 const MAX_DECLARED_BYTES = 4 * 1024 ** 4;
 /** Left free on the temporary disk for other programs. */
 const SPARE_BYTES = 64 * 1024 ** 2;
+/** A data directory has preallocated files, so up to this size its zeros may have any compression ratio. */
+const FREE_ZERO_BYTES = 2 * 1024 ** 3;
 const ZEROS = Buffer.alloc(1 << 20);
 
 /** For packed snapshots. It keeps only files, refuses a name that occurs twice, and limits the compression ratio. */
@@ -30,20 +34,24 @@ export class RefusedEntryError extends CorruptDataError {}
 class ScratchRoom implements UnpackDirectory {
   readonly files: string[] = [];
   readonly directory = scratchDirectory();
-  readonly checkSize?: (plainBytes: number) => void;
+  readonly checkSize?: CheckSize;
   bytes = 0;
   private entries = 0;
   private declaredBytes = 0;
   private fd: number | null = null;
-  private readonly maxBytes: number;
+  /** Without the zeros, which become holes. */
+  private writtenBytes = 0;
+  private readonly room: Room;
 
   constructor(
     private readonly source: FileSource,
     private readonly content: 'snapshots' | 'data-directory',
   ) {
-    const disk = fs.statfsSync(this.directory);
-    this.maxBytes = Math.min(MAX_UNPACKED_BYTES, Math.max(0, disk.bavail * disk.bsize - SPARE_BYTES));
-    if (content === 'data-directory') this.checkSize = (bytes) => this.checkSpace(bytes);
+    this.room = new Room(this.directory, `the content of ${source.name}`, undefined, SPARE_BYTES);
+    let furthest = 0;
+    if (content === 'data-directory')
+      this.checkSize = (bytes, position) =>
+        this.checkGrowth(Math.max(bytes, this.bytes), (furthest = Math.max(furthest, position)));
   }
 
   readonly open = (entry: ArchiveEntry): EntrySink => {
@@ -93,8 +101,7 @@ class ScratchRoom implements UnpackDirectory {
       size += bytes;
       // A snapshot is read to its end, so its holes count towards the limits as well.
       if (!isHole || this.content === 'snapshots') this.bytes += bytes;
-      if (this.content === 'snapshots') refuseBomb(this.source, this.bytes, this.source.size);
-      this.checkSpace(this.bytes);
+      this.checkGrowth(this.bytes, this.source.size);
     };
     return {
       skip: (bytes) => grow(bytes, true),
@@ -102,6 +109,8 @@ class ScratchRoom implements UnpackDirectory {
         grow(chunk.length, false);
         // Zip has no sparse files, so the zeros of a preallocated log become a hole again here.
         if (chunk.equals(ZEROS.subarray(0, chunk.length))) return;
+        this.writtenBytes += chunk.length;
+        this.room.take(chunk.length);
         this.writing(() => {
           for (let left = chunk.length; left > 0;)
             left -= fs.writeSync(fd, chunk, chunk.length - left, left, size - left);
@@ -115,9 +124,10 @@ class ScratchRoom implements UnpackDirectory {
     };
   }
 
-  private checkSpace(bytes: number): void {
-    if (bytes > this.maxBytes)
-      throw this.noSpace(`unpacks to more than ${this.maxBytes} bytes, too much for the temporary directory`);
+  private checkGrowth(plainBytes: number, packedBytes: number): void {
+    refuseBomb(this.source, this.writtenBytes, packedBytes);
+    refuseBomb(this.source, plainBytes, packedBytes, this.content === 'snapshots' ? undefined : FREE_ZERO_BYTES);
+    if (plainBytes > MAX_UNPACKED_BYTES) throw this.cannotUnpack(`unpacks to more than ${MAX_UNPACKED_BYTES} bytes`);
   }
 
   private writing(change: () => void): void {
@@ -128,13 +138,13 @@ class ScratchRoom implements UnpackDirectory {
     }
   }
 
-  private writeError(cause: unknown): UnreadableError {
-    return this.noSpace(`cannot be unpacked to the temporary directory: ${(cause as NodeJS.ErrnoException).code}`);
+  private writeError(cause: unknown): Error {
+    const { code } = cause as NodeJS.ErrnoException;
+    return findFullDisk(cause) ?? this.cannotUnpack(`cannot be unpacked to the temporary directory: ${code}`);
   }
 
-  private noSpace(problem: string): UnreadableError {
-    const result = this.content === 'snapshots' ? 'file' : 'directory';
-    const hint = `Set TMPDIR to a larger disk, or unpack it yourself and name the ${result}`;
+  private cannotUnpack(problem: string): UnreadableError {
+    const hint = `Unpack it yourself, and name the ${this.content === 'snapshots' ? 'file' : 'directory'}`;
     return new UnreadableError(this.source.name, problem, hint);
   }
 
@@ -178,6 +188,7 @@ export async function useScratchParent<T>(parent: string, work: () => Promise<T>
 
 /** Creates a private directory (mode 0700) that is removed when the process ends, even by a signal. */
 export function scratchDirectory(parent = chosenParent ?? os.tmpdir()): string {
+  noteScratchParent(parent);
   const directory = fs.mkdtempSync(path.resolve(parent, 'raft-inspector-'));
   fs.chmodSync(directory, 0o700);
   scratch.add(directory);

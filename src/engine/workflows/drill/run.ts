@@ -34,6 +34,7 @@ import { untilAborted } from '../../system/wait.ts';
 import { checkDrill } from './check-drill.ts';
 import { type Acted, buildRecord, type Outcome } from './record.ts';
 import { makeDirectory, RECORD_FILE } from './history.ts';
+import { findFullDisk, noteScratchParent } from '../../system/full-disk.ts';
 
 export interface DrillOptions {
   readonly tool: ToolPlace;
@@ -72,6 +73,7 @@ export async function runDrill(source: DrillSource, options: DrillOptions): Prom
     staging === undefined || source.name !== null
       ? source.text
       : formatTemplate(scenario, file.engine, staging.command);
+  noteScratchParent(os.tmpdir());
   const scratch = fs.mkdtempSync(path.join(os.tmpdir(), 'raft-inspector-drill-'));
   const { seed } = file;
   const { snapshotEntries } = scenario;
@@ -157,6 +159,8 @@ async function awaitOutcome({ traffic, options }: ClusterStage, acting: Promise<
   } catch (error) {
     if (options.signal.aborted || error instanceof InterruptedError) throw new InterruptedError('interrupted');
     if (traffic.failure !== null) return brokenOff(traffic.failure);
+    const full = findFullDisk(error);
+    if (full !== null) return failed('could-not-run', `${full.reason}. ${full.hint}`);
     const message = error instanceof Error ? error.message : String(error);
     if (error instanceof CouldNotRunError || error instanceof UsageError) return failed('could-not-run', message);
     if (error instanceof RefusedError && error.rule === 'lab-down')

@@ -9,6 +9,7 @@ import { orElse } from '../../system/or-else.ts';
 import { findDenial } from '../../system/denial.ts';
 import type { Chunks, ListedObject, ObjectStore, Removal } from './object-store.ts';
 import { SNAPSHOTS } from './record.ts';
+import { isDiskFull } from '../../system/full-disk.ts';
 
 /** Objects are written in this folder, and then renamed. */
 export const UNFINISHED = 'unfinished';
@@ -92,10 +93,9 @@ export class DirectoryStore implements ObjectStore {
     const { code, syscall } = cause as NodeJS.ErrnoException;
     if (cause instanceof InspectorError || syscall === undefined) return cause;
     if (code === 'EACCES') return findDenial(cause);
-    return code === 'ENOSPC' || code === 'EDQUOT'
-      ? new UnreachableError(`the repository ${this.location} is full`, 'Make room, for example with snapshot prune', {
-          cause,
-        })
+    // A shipper tries again after this, also at its start, and the advice is that of a repository.
+    return isDiskFull(cause)
+      ? new UnreachableError(`the repository ${this.location} is full`, 'Make room, for example with snapshot prune')
       : new UnreachableError(
           `${file} cannot be used (${code})`,
           'Check that the repository is a directory, and is mounted',

@@ -20,7 +20,7 @@ import { DamagedObjectError, readLog, VanishedError } from './read-log.ts';
 import type { SnapshotRecord } from './record.ts';
 import { parseSegment } from './segment.ts';
 import { ShortfallError } from './shortfall.ts';
-import { OTHER_SCRATCH, Room } from '../../system/room.ts';
+import { Room } from '../../system/room.ts';
 
 export interface FetchOptions extends ReplayTarget, Target, Pick<ReadOptions, 'keys' | 'progress'> {
   /** The file with the private key. */
@@ -243,7 +243,7 @@ export async function fetchSnapshot(
   const file = path.join(directory, 'snapshot');
   const stored = record.recipients.length === 0 ? file : `${file}.age`;
   // The encrypted copy stays until the plain one is complete.
-  new Room(directory, 'the snapshot', OTHER_SCRATCH).require(record.bytes * (stored === file ? 1 : 2));
+  new Room(directory, 'the snapshot').require(record.bytes * (stored === file ? 1 : 2));
   await fs.promises.writeFile(stored, readStoredSnapshot(store, record, options), { mode: 0o600 });
   if (stored !== file) {
     await fs.promises.writeFile(file, await decrypt(fs.createReadStream(stored)), { mode: 0o600 });

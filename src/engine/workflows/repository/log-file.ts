@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { EntryRange, ReplicatedEntry } from '../../model/reading.ts';
 import type { LogIndex } from '../../model/raft.ts';
 import { FileSource } from '../../system/file-source.ts';
-import { OTHER_SCRATCH, Room } from '../../system/room.ts';
+import { Room } from '../../system/room.ts';
 import type { LogSource, TimeMark } from '../../operations/replay/stream.ts';
 import { decodeEntries, type Segment } from './segment.ts';
 
@@ -17,7 +17,7 @@ export class LogFile {
 
   constructor(directory: string) {
     this.file = path.join(directory, 'log');
-    this.room = new Room(directory, 'the log', OTHER_SCRATCH);
+    this.room = new Room(directory, 'the log');
     fs.writeFileSync(this.file, '', { mode: 0o600 });
   }
 

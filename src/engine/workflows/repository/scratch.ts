@@ -1,7 +1,6 @@
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { RefusedError, UsageError } from '../../errors.ts';
 import { withScratch } from '../../live/servers/child-server.ts';
 import { tryParseJson } from '../../model/is-record.ts';
 import { orElse } from '../../system/or-else.ts';
@@ -17,7 +16,7 @@ const ABANDONED_MS = 3 * 86_400_000;
 /**
  * Like `withScratch`, for a process that is started again whenever it is killed. It first removes what such processes
  * have left, which is a copy of the cluster's data in plain form for each of them.
- * @throws {UsageError} If the directory cannot be made, or is full.
+ * @throws {UsageError} If the directory cannot be made.
  */
 export function withBackupScratch<T>(
   given: string | undefined,
@@ -30,11 +29,6 @@ export function withBackupScratch<T>(
   return withScratch(parent, purpose, (directory) => {
     fs.writeFileSync(path.join(directory, MARK), JSON.stringify(markThisProcess()));
     return work(directory);
-  }).catch((cause: unknown) => {
-    const isShort = purpose === 'snapshot' && cause instanceof RefusedError && cause.rule === 'no-space';
-    if (!isShort && !['ENOSPC', 'EDQUOT'].includes((cause as NodeJS.ErrnoException).code ?? '')) throw cause;
-    const hint = 'Make room there, or name another directory with --scratch';
-    throw new UsageError(`${parent} has no room for the ${purpose}`, hint, { cause });
   });
 }
 

@@ -14,6 +14,7 @@ import { runTask } from '../../sites/task.ts';
 import { workIn } from '../../sites/data/change.ts';
 import { listData } from '../../sites/data/listing.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
+import { explainFullDisk } from '../../system/full-disk.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import type { UpgradePlan, UpgradeSnapshot } from './upgrade-plan.ts';
 
@@ -31,7 +32,8 @@ export async function fetchSnapshot(
       shown: 'the snapshot',
       progress: (_done, _total, text) => progress(`saving ${text}`),
     });
-  } catch (cause) {
+  } catch (thrown) {
+    const cause = explainFullDisk(thrown);
     if (cause instanceof InspectorError || (cause as NodeJS.ErrnoException).code === undefined) throw cause;
     throw new CheckFailedError(`it cannot be stored on this machine: ${(cause as Error).message}`, '', { cause });
   }

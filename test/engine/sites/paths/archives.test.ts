@@ -7,6 +7,8 @@ import { UnreadableError } from '../../../../src/engine/errors.ts';
 import { unpackArchive } from '../../../../src/engine/sites/paths/archive.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
 import { zipOf } from '../../../helpers/zip.ts';
+import { mock } from 'node:test';
+import { dataDirectoryRoom } from '../../../../src/engine/sites/paths/unpack-room.ts';
 
 const LONG_NAME = `${'long-'.repeat(30)}name`;
 const MODIFIED = new Date('2026-01-02T03:04:06Z');
@@ -69,6 +71,28 @@ describe('unpacking the archive of a data directory', () => {
   it('accepts a large file of zeros, which would be a bomb in a snapshot', async () => {
     using room = await unpackArchive(write(zipOf([{ name: 'ballast', body: Buffer.alloc(300 << 20) }])));
     assert.equal(fs.statSync(path.join(room.directory, 'ballast')).size, 300 << 20);
+  });
+
+  it('refuses one that expands without end, long before its end', async () => {
+    for (const [fill, limitBytes] of [
+      [1, 256 << 20],
+      [0, 2 * 1024 ** 3],
+    ] as const) {
+      const source = { name: 'n1.tgz', size: 40e6, mtimeMs: 0 } as any;
+      using room = dataDirectoryRoom(source);
+      const sink = room.open({ name: 'db', kind: 'file', size: 40e9, modifiedMs: null });
+      const chunk = Buffer.alloc(1 << 20, fill);
+      const writes = mock.method(fs, 'writeSync', () => chunk.length);
+      let bytes = 0;
+      try {
+        assert.throws(() => {
+          for (; bytes < 40e9; sink.write(chunk)) room.checkSize!((bytes += chunk.length), bytes / 1000);
+        }, /decompression bomb/);
+      } finally {
+        writes.mock.restore();
+      }
+      assert.ok(bytes > limitBytes && bytes <= limitBytes + 2 * chunk.length, `${bytes} bytes`);
+    }
   });
 
   it("leaves out the Finder's folder, and reads backslashes from Windows as separators", async () => {

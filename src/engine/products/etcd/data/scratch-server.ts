@@ -13,7 +13,7 @@ import type { LogPosition } from '../../../model/raft.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { orElse } from '../../../system/or-else.ts';
 import { makeLoopbackPair } from '../../../system/x509.ts';
-import { OTHER_SCRATCH, Room } from '../../../system/room.ts';
+import { Room } from '../../../system/room.ts';
 import { readEtcdDb } from '../disk/db/index.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
@@ -63,7 +63,7 @@ export async function applyInScratch(
   isApplied: (entry: ReplicatedEntry) => boolean,
 ): Promise<string> {
   const image = path.join(scratch, 'replayed.db');
-  const room = new Room(scratch, 'the replay', OTHER_SCRATCH);
+  const room = new Room(scratch, 'the replay');
   room.require((base?.report.bytes ?? 0) + ('host' in server ? 0 : SEGMENT_BYTES));
   if (base !== null) await copyImage(base.file, image);
   else

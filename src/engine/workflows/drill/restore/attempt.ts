@@ -22,6 +22,7 @@ import { type Download, download } from './download.ts';
 import { kindOfPoint } from './point.ts';
 import { describeDrill, type Failure } from './record.ts';
 import { nameSource, type RestoreRequest } from './request.ts';
+import { explainFullDisk, findFullDisk } from '../../../system/full-disk.ts';
 
 const RECORD_MS = 2000;
 const UNKNOWN = 'unknown';
@@ -84,10 +85,12 @@ export class RestoreAttempt {
   async measure(work: (backup: Download) => Promise<void>): Promise<void> {
     try {
       await work(await this.recorder.phase('download', () => this.download()));
-    } catch (error) {
+    } catch (thrown) {
+      const error = explainFullDisk(thrown);
       const isWay = error instanceof HostError || (error instanceof UnreachableError && this.backup === null);
       const isOwn =
         error instanceof UsageError ||
+        findFullDisk(error) !== null ||
         isLockRefusal(error) ||
         (error instanceof RefusedError && NO_VERDICT.includes(error.rule));
       const isVerdict = error instanceof InspectorError && !isWay && !isOwn && !this.request.signal.aborted;

@@ -19,6 +19,7 @@ import { LOG } from '../segment.ts';
 import { type Attempt, type Ending, withEnding } from './attempt.ts';
 import { type FailedCheck, identifyCheck, readFailedChecks, recordChecks } from './failed-checks.ts';
 import { writeAttempt } from './objects.ts';
+import { findFullDisk } from '../../../system/full-disk.ts';
 
 export class Recorder {
   /** Why something could not be written. */
@@ -86,6 +87,7 @@ export function toEnding(error: unknown): Ending {
 }
 
 function classify(error: unknown): string {
+  if (findFullDisk(error) !== null) return 'a disk of the machine that ran it had no room';
   if (error instanceof RefusedError) return `it was refused by the rule ${error.rule}`;
   if (error instanceof UnreachableError) return 'the repository could not be used, or the time ran out';
   if (error instanceof UnreadableError) return 'a file could not be read';

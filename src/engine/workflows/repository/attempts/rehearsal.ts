@@ -15,6 +15,7 @@ import { confirmDamage } from '../verify.ts';
 import { type Attempt, type Ending, type Evidence, OWN_CHECK } from './attempt.ts';
 import { findBasis } from './basis.ts';
 import { type Recorder, toEnding } from './recorder.ts';
+import { findFullDisk } from '../../../system/full-disk.ts';
 
 /** Without a target, these say that the repository has lost a part of its newest state. */
 const LOSSES: readonly RuleId[] = ['log-gap', 'no-good-backup'];
@@ -73,7 +74,8 @@ export class RepositoryRehearsal {
   async failWith(error: unknown): Promise<Attempt> {
     const isFault = error instanceof CheckFailedError || (error instanceof RefusedError && FAULTS.includes(error.rule));
     const ending = { ...toEnding(error), notTested: [asSentence(LEFT_OUT)], ...(await this.describeBackup(undefined)) };
-    if (!this.isLost) return this.recorder.end(isFault ? { ...ending, outcome: 'failed' } : ending);
+    if (!this.isLost)
+      return this.recorder.end(isFault && findFullDisk(error) === null ? { ...ending, outcome: 'failed' } : ending);
     const detail = error instanceof CorruptDataError ? `${error.file} ${error.problem}` : this.loss;
     return this.recorder.end({ ...ending, outcome: 'damaged', detail });
   }

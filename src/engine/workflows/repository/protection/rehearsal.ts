@@ -18,6 +18,7 @@ import type { ObjectStore } from '../object-store.ts';
 import { withBackupScratch } from '../scratch.ts';
 import { toTaskOutcome } from './proofs.ts';
 import type { TaskResult } from './tasks.ts';
+import { explainFullDisk } from '../../../system/full-disk.ts';
 
 const ATTEMPT_VARIABLE = 'RAFT_INSPECTOR_SCHEDULED_ATTEMPT';
 const ENVELOPE = z.object({
@@ -123,7 +124,8 @@ export async function rehearse(
 /** What is recorded unless the command has recorded its own end, and the `message` for the log of the shipper. */
 type Ran = Ending & { readonly message: string };
 
-function toRan(error: unknown): Ran {
+function toRan(thrown: unknown): Ran {
+  const error = explainFullDisk(thrown);
   return { ...toEnding(error), message: error instanceof Error ? error.message : String(error) };
 }
 

@@ -3,6 +3,7 @@ import { InspectorError } from '../../../errors.ts';
 import { unlessFailed } from '../../../live/failures.ts';
 import type { PinnedStore } from '../pinned-store.ts';
 import { lastSuccessMs, readTask, type TaskName, type TaskRecord, type TaskResult, writeTask } from './tasks.ts';
+import { explainFullDisk } from '../../../system/full-disk.ts';
 
 /** The results are read again this often, because another process may have done a task. */
 const LOOK_MS = 60_000;
@@ -139,7 +140,8 @@ export class Scheduler {
 }
 
 /** Whatever goes wrong in a task must not end the shipping, which would end again after each restart. */
-function toEnding(error: unknown): TaskResult | InspectorError {
+function toEnding(thrown: unknown): TaskResult | InspectorError {
+  const error = explainFullDisk(thrown);
   if (error instanceof InspectorError) return error;
   return { outcome: 'failed', detail: `unexpected failure: ${error instanceof Error ? error.message : String(error)}` };
 }

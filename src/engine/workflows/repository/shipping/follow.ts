@@ -16,6 +16,7 @@ import type { MemberChoice, ShippedMember } from './member.ts';
 import { ReadBack } from './read-back.ts';
 import { type Problem, readEntry, type Round, Shipper, type ShipperEvent, type ShipperOptions } from './shipper.ts';
 import { isFollowing, type Proof } from './states.ts';
+import { explainFullDisk } from '../../../system/full-disk.ts';
 
 export const INTERVAL_MS = 1000;
 /** A shipper that has got nowhere for this long gives its lease up. One that has proven nothing lets another take it. */
@@ -324,7 +325,8 @@ export class Follower {
   }
 
   /** A mistake in the command ends it at its start. So does a second shipper, unless this one is meant to wait. */
-  private judge(error: unknown): FollowEvent & Problem {
+  private judge(thrown: unknown): FollowEvent & Problem {
+    const error = explainFullDisk(thrown);
     if (!(error instanceof InspectorError)) throw error;
     this.isWaiting = isLeaseHeld(error);
     if (isLeaseHeld(error)) {
