@@ -3,6 +3,7 @@ import type { KubernetesFacts } from '../model/kubernetes.ts';
 import type { HostAdvice, ManualStep } from '../model/old-members.ts';
 import type { Progress } from '../model/reading.ts';
 import type { Keyring } from '../model/keyring.ts';
+import type { StateCopy } from '../system/state-copy.ts';
 import type { ReplayedLog } from './replay.ts';
 
 export interface TargetServer {
@@ -17,6 +18,8 @@ export interface RestoreRequest {
   /** The keys for verifying an encrypted snapshot. The new directory stays encrypted. */
   readonly keys?: Keyring;
   readonly file: string;
+  /** What the verification of `file` has kept of its state. */
+  readonly stateCopy?: StateCopy | undefined;
   /** Entries for the log of the new member, whose server applies them when it starts. */
   readonly log?: ReplayedLog | undefined;
   /** A directory that does not exist, or is empty. */

@@ -75,8 +75,8 @@ export function keepOwner(
   if (ops.facts(file)?.mode !== facts.mode) ops.setMode(file, facts.mode);
 }
 
-/** Writes a chunk that begins at a multiple of 4 KiB, and leaves out pieces that hold only zeros. */
-function writeSparse(ops: FileOps, fd: number, chunk: Buffer, position: number): void {
+/** Writes a chunk of a new file, and leaves out pieces of 4 KiB that hold only zeros. */
+export function writeSparse(ops: FileOps, fd: number, chunk: Buffer, position: number): void {
   let from = -1;
   const flush = (to: number): void => {
     if (from >= 0) ops.write(fd, chunk.subarray(from, to), position + from);

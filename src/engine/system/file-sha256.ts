@@ -3,6 +3,7 @@ import type fs from 'node:fs';
 import os from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { FileSource } from './file-source.ts';
+import type { StateCopy } from './state-copy.ts';
 
 /** Below this size, a thread costs more time and memory than it is worth. */
 const WORTH_A_THREAD_BYTES = 128 * 1024 * 1024;
@@ -21,6 +22,8 @@ interface Job {
   state: Int32Array;
   doneChunks: Int32Array;
   digest: Uint8Array;
+  /** The file that gets the same bytes, and whether all of them were written. */
+  copy: { file: string; isWhole: Int32Array } | null;
 }
 
 /**
@@ -30,9 +33,11 @@ interface Job {
 export class FileSha256 {
   private job: Job | null = null;
 
+  /** @param copy It has been begun, and gets the bytes that are hashed. */
   constructor(
     private readonly source: FileSource,
     private readonly bytes: number,
+    private readonly copy?: StateCopy,
   ) {}
 
   get isWorthAThread(): boolean {
@@ -49,6 +54,8 @@ export class FileSha256 {
         state: new Int32Array(new SharedArrayBuffer(4)),
         doneChunks: new Int32Array(new SharedArrayBuffer(4)),
         digest: new Uint8Array(new SharedArrayBuffer(32)),
+        copy:
+          this.copy === undefined ? null : { file: this.copy.file, isWhole: new Int32Array(new SharedArrayBuffer(4)) },
       };
       const script = `(${hashInThread.toString()})(require('node:worker_threads').workerData, require('node:fs'), require('node:crypto'))`;
       // The thread needs neither the preloaded modules of this process nor its output streams.
@@ -63,14 +70,23 @@ export class FileSha256 {
 
   /** @throws {UnreadableError} On an I/O error. */
   digest(onProgress: (doneBytes: number) => void = () => {}): Buffer {
-    if (this.job !== null && waitForThread(this.job, onProgress)) return Buffer.from(this.job.digest);
+    const { job, copy } = this;
+    if (job !== null) {
+      const isDone = waitForThread(job, onProgress);
+      // A thread that was given up may still write to the copy.
+      if (isDone && job.copy !== null && Atomics.load(job.copy.isWhole, 0) === 1) copy?.end(this.bytes);
+      else copy?.drop();
+      if (isDone) return Buffer.from(job.digest);
+    }
     this[Symbol.dispose]();
     const hash = crypto.createHash('sha256');
     let doneBytes = 0;
     for (const chunk of this.source.chunks(0, this.bytes, CHUNK_BYTES)) {
       hash.update(chunk);
+      copy?.append(chunk);
       onProgress((doneBytes += chunk.length));
     }
+    copy?.end();
     return hash.digest();
   }
 
@@ -96,22 +112,41 @@ function waitForThread({ state, doneChunks, bytes }: Job, onProgress: (doneBytes
  * The thread runs the text of this function, so that no bundle has to carry a file for it. It must therefore use nothing
  * but its parameters and globals.
  */
-function hashInThread(job: Job, { readSync }: typeof fs, { createHash }: typeof crypto): void {
-  const { state, states } = job;
+function hashInThread(job: Job, files: typeof fs, { createHash }: typeof crypto): void {
+  const { state, states, copy } = job;
+  let target = -1;
+  let isCopying = copy !== null;
+  const tryCopying = (work: () => unknown): void => {
+    try {
+      if (isCopying) work();
+    } catch {
+      isCopying = false;
+    }
+  };
   try {
+    tryCopying(() => (target = files.openSync(copy?.file ?? '', 'r+')));
     const hash = createHash('sha256');
-    const chunk = new Uint8Array(job.chunkBytes);
+    const [chunk, zeros] = [Buffer.alloc(job.chunkBytes), Buffer.alloc(job.chunkBytes)];
     for (let at = 0; at < job.bytes; Atomics.add(job.doneChunks, 0, 1)) {
       if (Atomics.load(state, 0) !== states.working) return;
-      const read = readSync(job.fd, chunk, 0, Math.min(chunk.length, job.bytes - at), at);
+      const read = files.readSync(job.fd, chunk, 0, Math.min(chunk.length, job.bytes - at), at);
       if (read === 0) return;
       hash.update(chunk.subarray(0, read));
+      tryCopying(() => {
+        for (let done = chunk.equals(zeros) ? read : 0; done < read;)
+          done += files.writeSync(target, chunk, done, read - done, at + done);
+      });
       at += read;
     }
     job.digest.set(hash.digest());
+    if (copy !== null && isCopying) Atomics.store(copy.isWhole, 0, 1);
     Atomics.store(state, 0, states.done);
+    Atomics.notify(state, 0);
+    // The disk works while the caller is still busy.
+    tryCopying(() => files.fdatasyncSync(target));
   } finally {
     Atomics.compareExchange(state, 0, states.working, states.abandoned);
     Atomics.notify(state, 0);
+    if (target >= 0) files.closeSync(target);
   }
 }

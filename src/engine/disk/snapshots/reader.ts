@@ -7,6 +7,7 @@ import type { MemberReport } from '../../model/member-report.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { Keyring } from '../../model/keyring.ts';
 import type { FileSource } from '../../system/file-source.ts';
+import type { StateCopy } from '../../system/state-copy.ts';
 import type { Verified } from './check-list.ts';
 
 /** The snapshots of a store, as far as they are described without loading their reader. */
@@ -117,6 +118,8 @@ export interface VerifyOptions {
   listsIncrements?: boolean;
   /** Whether to count what fills the snapshot, by prefix. */
   countsUsage?: boolean;
+  /** Gets the state as it is hashed, from a reader whose restore uses those bytes as they are. */
+  stateCopy?: StateCopy | undefined;
   /** Provides space for unpacking. Without it, a packed snapshot is reported as unverifiable. */
   makeRoom?: MakeRoom;
 }

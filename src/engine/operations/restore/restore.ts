@@ -24,6 +24,8 @@ import {
 } from '../../system/settle.ts';
 import { type StateAsOf, stateOfSnapshot } from '../../model/state-as-of.ts';
 import { listTree } from '../../system/tree.ts';
+import { isDirectory, isFile } from '../../system/file-source.ts';
+import { StateCopy } from '../../system/state-copy.ts';
 import { Room } from '../../system/room.ts';
 import { followLink } from '../install/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../replay/plan.ts';
@@ -47,14 +49,28 @@ export async function buildAtomically<T>(
   check: (directory: string, built: T) => Promise<void>,
   ops: FileOps = REAL_FILES,
 ): Promise<T> {
+  return await withBuildSite(into, ops, (site) => site.complete(build, check));
+}
+
+/** The locked place in which one directory is built. All that is left in it is removed. */
+interface BuildSite {
+  /** A name for a file that is no part of the result. */
+  readonly spareFile: string;
+  readonly complete: <T>(
+    build: (directory: string) => Promise<T>,
+    check: (directory: string, built: T) => Promise<void>,
+  ) => Promise<T>;
+}
+
+async function withBuildSite<T>(into: string, ops: FileOps, work: (site: BuildSite) => Promise<T>): Promise<T> {
   const target = followLink(path.resolve(into));
   cleanUpInterruptedRestore(target, ops);
   makeDirectories(ops, path.dirname(target), 0o755);
   const isThere = ops.facts(target) !== null;
   const home = chooseBuildDirectory(ops, target, SUFFIX);
   const release = lockRestore(home, ops);
-  try {
-    const directory = path.join(home, path.basename(target));
+  const directory = path.join(home, path.basename(target));
+  const complete: BuildSite['complete'] = async (build, check) => {
     const built = await build(directory);
     if (isThere) giveTo(directory, target, ops);
     for (const { path: below } of listTree(directory, ops)) syncPath(ops, path.join(directory, below));
@@ -65,6 +81,9 @@ export async function buildAtomically<T>(
     refuseTaken(target, ops);
     moveIntoPlace(ops, home, directory, target);
     return built;
+  };
+  try {
+    return await work({ spareFile: `${directory}.state`, complete });
   } finally {
     // A complete result that was only partly moved is kept, so that the next run can finish the move.
     if (findUnmoved(ops, home) === null) removeTree(ops, home);
@@ -219,10 +238,12 @@ export async function restoreSnapshot(
   else cleanUpInterruptedRestore(target, ops);
   const { replay } = request;
   if (replay === undefined) {
-    const snapshot = request.verified ?? (await verifyForRestore(request));
-    if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
-    using plain = await openSnapshot(request.file, snapshot);
-    return await restoreFrom({ file: plain.path, snapshot }, request, ops, target);
+    // A snapshot that is refused must not leave the directories above the target behind.
+    const mayCopy =
+      request.act && request.verified === undefined && isFile(request.file) && isDirectory(path.dirname(target));
+    return mayCopy && ops === REAL_FILES
+      ? await withBuildSite(target, ops, (site) => verifyAndRestore(request, ops, target, site))
+      : await verifyAndRestore(request, ops, target);
   }
   const snapshot = requireChecksum(replay.base.snapshot, request.overrides);
   if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
@@ -233,11 +254,27 @@ export async function restoreSnapshot(
   return { ...report, snapshot, asOf: replay.asOf, replay: { ...replay.report, state } };
 }
 
+/** With a site, the state is copied there while it is verified, and the build begins with that copy. */
+async function verifyAndRestore(
+  order: RestoreOrder,
+  ops: FileOps,
+  target: string,
+  site?: BuildSite,
+): Promise<RestoreReport> {
+  using stateCopy = site && new StateCopy(site.spareFile);
+  const request = { ...order, stateCopy };
+  const snapshot = request.verified ?? (await verifyForRestore(request));
+  if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
+  using plain = await openSnapshot(request.file, snapshot);
+  return await restoreFrom({ file: plain.path, snapshot }, request, ops, target, site);
+}
+
 async function restoreFrom(
   { file, snapshot, log }: Replayed,
   request: RestoreRequest,
   ops: FileOps,
   target: string,
+  site?: BuildSite,
 ): Promise<RestoreReport> {
   const recipe = await findRecipe(snapshot, { ...request, log: log ?? request.log }, file);
   const report = {
@@ -253,11 +290,13 @@ async function restoreFrom(
     ...recipe.facts,
   };
   // A simulated disk fails its writes by itself.
-  if (ops === REAL_FILES) new Room(target, 'the restored member', ELSEWHERE).require(stateBytes(snapshot));
+  if (ops === REAL_FILES && request.stateCopy?.isWhole !== true)
+    new Room(target, 'the restored member', ELSEWHERE).require(stateBytes(snapshot));
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
-  await buildAtomically(
-    target,
+  const complete: BuildSite['complete'] =
+    site?.complete ?? ((build, check) => buildAtomically(target, build, check, ops));
+  await complete(
     (directory) => recipe.build(directory),
     async (directory, built) => {
       checks = recipe.check(directory, built);
@@ -268,7 +307,6 @@ async function restoreFrom(
           'Nothing was left behind. This is a bug: report it with the snapshot',
         );
     },
-    ops,
   );
   return { ...report, state: 'restored', member: recipe.member, start: recipe.start, checks };
 }
@@ -279,9 +317,11 @@ export async function verifyForRestore({
   overrides,
   progress,
   keys,
-}: Pick<RestoreRequest, 'file' | 'overrides' | 'progress' | 'keys'>): Promise<SnapshotFileReport> {
+  stateCopy,
+}: Pick<RestoreRequest, 'file' | 'overrides' | 'progress' | 'keys' | 'stateCopy'>): Promise<SnapshotFileReport> {
   const { report } = await verifyOne(file, {
     depth: 'restore',
+    stateCopy,
     ...(keys && { keys }),
     ...(progress === undefined ? {} : { progress }),
   });

@@ -62,6 +62,9 @@ export function etcdRecipe(snapshot: SnapshotFileReport, request: RestoreRequest
   const keptAlarms = alarms.filter(({ alarm }) => alarm !== 'NOSPACE');
   const identity = { name, peerUrls, token: `restored-${now.toISOString()}`, revision, alarms: keptAlarms };
   const { memberId, clusterId } = etcdIds(peerUrls, identity.token);
+  const writeImage = async (db: string): Promise<void> => {
+    if (request.stateCopy?.moveTo(db) !== true) await copyImage(from, db);
+  };
   return {
     // Each run draws new ids, so a preview shows none.
     member: { id: act ? memberId : null, name, addresses: [...peerUrls], clusterId: act ? clusterId : null },
@@ -84,7 +87,7 @@ export function etcdRecipe(snapshot: SnapshotFileReport, request: RestoreRequest
       ...(keptAlarms.length === 0 ? {} : { alarms: [...new Set(keptAlarms.map(({ alarm }) => alarm))] }),
     },
     build: (directory) =>
-      buildEtcd(from, snapshot, identity, directory, newLogin === undefined ? [] : passwordEdits(from, newLogin)),
+      buildEtcd(writeImage, snapshot, identity, directory, newLogin === undefined ? [] : passwordEdits(from, newLogin)),
     check: (directory, restored) => checkRestored(directory, from, snapshot, restored, revision),
   };
 }
@@ -189,7 +192,7 @@ const FIRST_INDEX: BucketEdit = {
  * @see etcd v3.6.14, etcdutl/snapshot/v3_snapshot.go (Restore), which begins the log at entry 1 instead
  */
 async function buildEtcd(
-  file: string,
+  writeImage: (db: string) => Promise<void>,
   report: SnapshotFileReport,
   identity: EtcdIdentity,
   into: string,
@@ -206,7 +209,7 @@ async function buildEtcd(
   const [snapDirectory, walDirectory] = [path.join(into, 'member', 'snap'), path.join(into, 'member', 'wal')];
   for (const directory of [snapDirectory, walDirectory]) fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
   const db = path.join(snapDirectory, 'db');
-  await copyImage(file, db);
+  await writeImage(db);
   editBolt(db, [
     { bucket: 'members', kind: 'replace', items: [[memberId, memberJson(member)]] },
     { bucket: 'members_removed', kind: 'replace', items: [] },

@@ -35,8 +35,9 @@ export function verifyEtcdDbFile(source: FileSource, path: string, options: Veri
     list.fail('image', 'is empty', 0);
     return concluded(blank, list);
   }
-  using sha256 = new FileSha256(source, source.size - HASH_BYTES);
   const hasHash = source.size % SECTOR_BYTES === HASH_BYTES;
+  const copy = hasHash && options.stateCopy?.begin(source.size, path) === true ? options.stateCopy : undefined;
+  using sha256 = new FileSha256(source, source.size - HASH_BYTES, copy);
   if (hasHash && options.skipsContent !== true && sha256.isWorthAThread) sha256.startThread();
   // The hash is known last, but is reported first.
   const imageList = new CheckList(source.name);

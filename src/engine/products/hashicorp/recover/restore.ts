@@ -46,6 +46,7 @@ interface Job {
   readonly below: string;
   /** Passes the content of the snapshot's state.bin to `write`, in chunks that are not reused. */
   readonly readState: (write: (chunk: Buffer) => void) => Promise<void>;
+  readonly stateCopy: RestoreRequest['stateCopy'];
 }
 
 /**
@@ -90,6 +91,7 @@ export function hashicorpRecipe(
     // A data_dir in Nomad's server block names that directory itself.
     below: product === 'nomad' && request.server?.settings.has('server.data-dir') !== true ? 'server' : '',
     readState: (write) => readState(from, write, request.progress),
+    stateCopy: request.stateCopy,
   };
   return {
     member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
@@ -141,7 +143,7 @@ function soleAddress(product: HashicorpKind, server: TargetServer | undefined): 
 
 async function buildWithFileSnapshot(job: Job, into: string): Promise<LogIndex> {
   const directory = path.join(into, 'raft', 'snapshots', snapshotId(job.position, job.now.getTime()));
-  await streamSnapshot(directory, job.position, [job.server], job.readState);
+  await streamSnapshot(directory, job.position, [job.server], job.readState, job.stateCopy);
   writeLogAndId(job, into);
   return job.position.index;
 }

@@ -8,11 +8,13 @@ import type { VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, SEALED_CHECK, type Verified } from '../../../disk/snapshots/check-list.ts';
 import { readUncompressed, readGzip } from '../../../formats/archives/gzip.ts';
 import { checkContent, contentVersion, metaFields } from './snapshot-meta.ts';
-import { StateCounter } from './state-content.ts';
+import { CONSUL_HEADER, NOMAD_HEADER, StateCounter } from './state-content.ts';
 import type { StateContent } from './part-counter.ts';
 import { readTar, type EntrySink, type TarEntry } from '../../../formats/archives/tar.ts';
 import { vaultOrigin, VaultSampleSink } from './vault-origin.ts';
 import { RAFT_FILES } from '../../../formats/archives/signature.ts';
+import { Crc64 } from '../../../formats/crc64.ts';
+import type { StateCopy } from '../../../system/state-copy.ts';
 
 const SMALL_FILES: Readonly<Record<string, number>> = {
   'meta.json': MAX_META_BYTES,
@@ -50,7 +52,9 @@ export async function verifyArchive(source: FileSource, path: string, options: V
   try {
     const open = (entry: TarEntry): EntrySink => {
       admitEntry(entry, contents, source.name, reading.position());
-      return openSink(entry.name, contents, options, sampleSink);
+      const sink = openSink(entry.name, contents, options, sampleSink);
+      const { stateCopy } = options;
+      return entry.name === 'state.bin' && stateCopy?.begin(entry.size) === true ? withCopy(sink, stateCopy) : sink;
     };
     const chunks = reported(reading.chunks, () => options.progress?.(reading.position(), source.size, source.name));
     ({ trailingBytes } = await readTar(chunks, source.name, reading.position, open));
@@ -65,6 +69,7 @@ export async function verifyArchive(source: FileSource, path: string, options: V
     if (!(error instanceof CorruptDataError)) throw error;
     list.fail('archive', error.problem, error.byteOffset);
   }
+  if (contents.offsets.has(SEALED) || contents.state?.kind === 'vault') options.stateCopy?.drop();
   if (trailingBytes > 0) checkTrailing(list, detectProduct(contents), trailingBytes, source.size);
   return checkContents(list, contents, path, source, sampleSink);
 }
@@ -141,7 +146,7 @@ async function* reported(chunks: AsyncIterable<Buffer>, report: () => void): Asy
   }
 }
 
-/** Refuses any file other than the four known ones, as the servers do. Nothing is ever written to disk. */
+/** Refuses any file other than the four known ones, as the servers do. No name from the archive is used on disk. */
 function admitEntry(entry: TarEntry, contents: Contents, file: string, at: number): void {
   const isState = entry.name === 'state.bin';
   const limit = isState ? Number.MAX_SAFE_INTEGER : SMALL_FILES[entry.name];
@@ -171,6 +176,26 @@ function stateSink(contents: Contents, counter: StateCounter): EntrySink {
       contents.digests.set('state.bin', hash.digest('hex'));
       contents.stateBytes = bytes;
       contents.state = counter.end();
+    },
+  };
+}
+
+/** Consul and Nomad keep their state as it is in the archive. Vault's becomes a database, so a copy would not help. */
+function withCopy(sink: EntrySink, copy: StateCopy): EntrySink {
+  const crc = new Crc64();
+  let isFirst = true;
+  return {
+    write(chunk) {
+      if (isFirst && chunk[0] !== CONSUL_HEADER[0] && chunk[0] !== NOMAD_HEADER) copy.drop();
+      isFirst = false;
+      if (copy.isOpen) crc.update(chunk);
+      copy.append(chunk);
+      sink.write(chunk);
+    },
+    end() {
+      copy.checksum = crc.digest().toString('base64');
+      copy.end();
+      sink.end();
     },
   };
 }

@@ -5,6 +5,7 @@ import { CorruptDataError } from '../../../errors.ts';
 import { Crc64 } from '../../../formats/crc64.ts';
 import type { LogPosition } from '../../../model/raft.ts';
 import { FileSource } from '../../../system/file-source.ts';
+import type { StateCopy } from '../../../system/state-copy.ts';
 import type { RaftServer } from '../disk/configuration.ts';
 import { encodePeers } from './msgpack-bytes.ts';
 
@@ -36,15 +37,19 @@ export function writeSnapshot(
   writeMeta(directory, last, servers, { bytes, crc });
 }
 
-/** Like `writeSnapshot`, for a state that `read` passes on in chunks. The caller syncs state.bin. */
+/** Like `writeSnapshot`, for a state that `read` passes on in chunks, unless `copy` holds it. The caller syncs state.bin. */
 export async function streamSnapshot(
   directory: string,
   last: LogPosition,
   servers: readonly RaftServer[],
   read: (write: (chunk: Buffer) => void) => Promise<void>,
+  copy?: StateCopy,
 ): Promise<void> {
   fs.mkdirSync(directory, { recursive: true, mode: 0o755 });
-  const fd = fs.openSync(path.join(directory, 'state.bin'), 'wx', 0o600);
+  const file = path.join(directory, 'state.bin');
+  if (copy?.checksum != null && copy.moveTo(file))
+    return writeMeta(directory, last, servers, { bytes: fs.statSync(file).size, crc: copy.checksum });
+  const fd = fs.openSync(file, 'wx', 0o600);
   const crc = new Crc64();
   let bytes = 0;
   try {
