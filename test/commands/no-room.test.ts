@@ -54,6 +54,15 @@ describeWithOwnMounts('a copy that does not fit', import.meta.filename, () => {
     assertRefused(['snapshot', 'restore', snapshot, '--into', 'small/new'], /the restored member/);
   });
 
+  it('leaves no lock behind where not even that fits', () => {
+    mounts.disk(small, '8k');
+    fs.writeFileSync(path.join(small, 'filler'), Buffer.alloc(8192));
+    const snapshot = path.join(unpackCase('etcd/snapshot-files-34'), 'good.snap.db');
+    const { code, envelope } = runJson(['snapshot', 'restore', snapshot, '--into', 'small/new', '--execute'], { cwd });
+    fs.rmSync(path.join(small, 'filler'));
+    assert.deepEqual([code, envelope.error?.message], [4, `no-space: the disk is full at ${small}`]);
+  });
+
   it('is not downloaded from a repository', () => {
     mounts.disk(small, '8k');
     execFileSync('tar', ['xzf', path.join(ROOT, 'fixtures/repository/format-1-etcd.tar.gz')], { cwd });

@@ -28,8 +28,8 @@ export class DataLock {
       since: new Date().toISOString(),
     };
     const text = encodeLockRecord(record);
-    fs.writeFileSync(own, text, { mode: 0o644, flush: true });
     try {
+      fs.writeFileSync(own, text, { mode: 0o644, flush: true });
       for (let attempt = 0; attempt < 3; attempt += 1) {
         if (link(own, file)) return new DataLock(file, text);
         const holder = readLock(file);

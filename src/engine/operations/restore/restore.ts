@@ -26,6 +26,8 @@ import { type StateAsOf, stateOfSnapshot } from '../../model/state-as-of.ts';
 import { listTree } from '../../system/tree.ts';
 import { isDirectory, isFile } from '../../system/file-source.ts';
 import { StateCopy } from '../../system/state-copy.ts';
+import { isDiskFull } from '../../system/full-disk.ts';
+import { orElse } from '../../system/or-else.ts';
 import { Room } from '../../system/room.ts';
 import { followLink } from '../install/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../replay/plan.ts';
@@ -148,6 +150,8 @@ function lockRestore(home: string, ops: FileOps): () => void {
     const { code } = cause as NodeJS.ErrnoException;
     // Another run has just created or removed the directory.
     const isRace = code === 'EEXIST' || code === 'ENOENT';
+    // It is removed only if it is empty, and so not that of another run.
+    if (isDiskFull(cause)) orElse(() => ops.removeDirectory(home), undefined);
     if (!isRace && !(cause instanceof RefusedError)) throw cause;
     throw new RefusedError(
       'restore-running',

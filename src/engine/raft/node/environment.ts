@@ -35,6 +35,7 @@ import { type Keyring, NO_KEY, NO_KEYS } from '../../model/keyring.ts';
 import { readKeyring } from './key-source.ts';
 import { isBuiltIn } from '../../model/machine-names.ts';
 import { pathExists } from '../../system/permission.ts';
+import { isDiskFull } from '../../system/full-disk.ts';
 
 const DIGEST = /^[0-9a-f]{32}$/;
 
@@ -290,7 +291,7 @@ export function keepBallast(dataDir: string, bytes: number): 'kept' | 'none-want
     return 'kept';
   } catch (error) {
     fs.rmSync(aside, { force: true });
-    if (['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')) return 'no-room';
+    if (isDiskFull(error)) return 'no-room';
     throw error;
   }
 }

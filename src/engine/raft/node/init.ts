@@ -95,7 +95,7 @@ function toInitError(error: unknown, { file, dataDir }: NodeConfig): unknown {
     file,
     'dataDir',
     `${dataDir} cannot be created (${code})`,
-    code === 'ENOSPC' ? 'Free space on that disk' : 'Name a directory that this user may make',
+    'Name a directory that this user may make',
     { cause: error },
   );
 }

@@ -52,6 +52,8 @@ describe('a restore that copies the state while it verifies it', () => {
       it(`reads ${size / 1e6} MB of ${kind} no more often than its preview, except to compare the result`, async () => {
         await write(file, size);
         const preview = await countReadBytes(() => restore(kind, false));
+        // The pages of etcd are checked in the order of their tree, and hashed in that of the file. Opening it reads ahead.
+        assert.ok(preview < (kind === 'etcd' ? 2 : 1) * fs.statSync(file).size + 4.6e6, `${preview} bytes`);
         const more = (await countReadBytes(() => restore(kind))) - preview;
         const times = more / fs.statSync(file).size;
         // A file system that shares blocks has read nothing for the copy either.

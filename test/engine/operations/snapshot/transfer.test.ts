@@ -16,6 +16,7 @@ import { saveToRepository } from '../../../../src/engine/workflows/repository/sa
 import { toBackedUpCluster } from '../../../../src/engine/workflows/repository/source.ts';
 import { writeEtcdSnapshot } from '../../../bench/inputs.ts';
 import { writeConsulSnapshot } from '../../../bench/restore-inputs.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../helpers/linux-only.ts';
 import { localHost } from '../../../helpers/local-host.ts';
 import { pause } from '../../../helpers/pause.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -91,8 +92,12 @@ describe('the time that a transfer may take', () => {
       server.close();
     }
   });
+});
 
-  it('begins again with each output of a script on a host, unless that is collected', async () => {
+describe('the time that a script on a host may take', () => {
+  onlyOnLinux(HOST_SCRIPTS);
+
+  it('begins again with each output, unless that is collected', async () => {
     const script = 'for n in 1 2 3 4 5 6 7 8; do printf x; sleep 0.2; done';
     const [host, output] = [localHost(), new PassThrough()];
     const [streamed] = await Promise.all([

@@ -38,14 +38,26 @@ function hasKubernetesKey(rows: Iterable<CellVisit>): boolean {
   const span = { from: 0, to: 0 };
   for (const { page, cell } of rows) {
     const { bytes } = page;
-    if (!findUserKey(bytes, cell.valueStart, cell.end, span)) continue;
-    for (const prefix of PREFIX_BYTES) {
-      const end = span.from + prefix.length;
-      if (end <= span.to && bytes[span.from] === prefix[0] && prefix.compare(bytes, span.from, end) === 0) return true;
-    }
+    if (findUserKey(bytes, cell.valueStart, cell.end, span) && hasKubernetesPrefix(bytes, span.from, span.to))
+      return true;
   }
   return false;
 }
+
+export function hasKubernetesPrefix(bytes: Buffer, from: number, to: number): boolean {
+  for (const prefix of PREFIX_BYTES) {
+    const end = from + prefix.length;
+    const mayMatch = end <= to && bytes[from] === prefix[0] && bytes[end - 1] === prefix[prefix.length - 1];
+    if (mayMatch && prefix.compare(bytes, from, end) === 0) return true;
+  }
+  return false;
+}
+
+/**
+ * Whether a verification that has seen every row found a key of Kubernetes, by the `state` of its report. It saves a
+ * restore a second pass, and is no part of the report, which is printed.
+ */
+export const SEEN_KUBERNETES_KEYS = new WeakMap<object, boolean>();
 
 const SYSTEM = 'kube-(?:system|public|node-lease)';
 /**

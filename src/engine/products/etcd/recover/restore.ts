@@ -17,7 +17,7 @@ import { chooseRevision } from '../../../model/revision.ts';
 import { copyFile } from '../../../system/copy.ts';
 import { FileSource } from '../../../system/file-source.ts';
 import { readEtcdDb } from '../disk/db/index.ts';
-import { holdsKubernetesKeys } from '../disk/kubernetes.ts';
+import { holdsKubernetesKeys, SEEN_KUBERNETES_KEYS } from '../disk/kubernetes.ts';
 import { etcdReader } from '../disk/reader.ts';
 import { snapName } from '../disk/snap-file.ts';
 import { segmentName } from '../disk/wal-segments.ts';
@@ -56,7 +56,7 @@ export function etcdRecipe(snapshot: SnapshotFileReport, request: RestoreRequest
   const { into, name = 'default', addresses, now, act, newLogin } = request;
   const peerUrls = addresses.length === 0 ? ['http://localhost:2380'] : addresses;
   for (const peerUrl of peerUrls) checkPeerUrl(peerUrl);
-  const { members, alarms, isKubernetes } = readImage(from);
+  const { members, alarms, isKubernetes } = readImage(from, snapshot);
   const revision = planRevision(snapshot, request, isKubernetes);
   // NOSPACE describes the old cluster's quota, and comes back by itself. Other alarms may describe this very data.
   const keptAlarms = alarms.filter(({ alarm }) => alarm !== 'NOSPACE');
@@ -109,10 +109,12 @@ function checkPeerUrl(peerUrl: string): void {
   throw new UsageError(`${peerUrl} is not a peer URL`, 'Give scheme, host and port: --address https://10.0.0.11:2380');
 }
 
-export function readImage(file: string) {
+/** @param report The verification of this very file. */
+export function readImage(file: string, report?: SnapshotFileReport) {
   using source = FileSource.open(file);
   const { bolt, members, alarms, authEnabled } = readEtcdDb(source, { depth: 'log' });
-  return { members, alarms, authEnabled, isKubernetes: holdsKubernetesKeys(bolt), bytes: source.size };
+  const isKubernetes = (report?.state && SEEN_KUBERNETES_KEYS.get(report.state)) ?? holdsKubernetesKeys(bolt);
+  return { members, alarms, authEnabled, isKubernetes, bytes: source.size };
 }
 
 /** Without a match by name or address, any of the old members may have been on this host, so none is proposed. */

@@ -12,6 +12,7 @@ import { isMarkedUnconfirmed, readStamp } from './stamp.ts';
 import { readStoredSamples, sampleDigest, type Samples, type SnapshotOrigin } from '../../../disk/snapshots/origin.ts';
 import type { RecordSink, VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
+import { hasKubernetesPrefix, SEEN_KUBERNETES_KEYS } from '../disk/kubernetes.ts';
 import { findDataDir } from '../disk/data-dir.ts';
 import { boltCounter } from '../../../formats/bbolt/bytes.ts';
 
@@ -92,7 +93,16 @@ function readImage(
 ): Partial<Image> & { origin?: SnapshotOrigin } {
   try {
     const usage = countsUsage === true ? new KeyUsage() : undefined;
-    const db = readEtcdDb(source, { depth: skipsContent === true ? 'log' : 'full', progress, onRow: usage?.add });
+    let isKubernetes = false;
+    const onRow: KeyUsage['add'] = (bytes, from, to, rowBytes) => {
+      isKubernetes ||= hasKubernetesPrefix(bytes, from, to);
+      usage?.add(bytes, from, to, rowBytes);
+    };
+    const db = readEtcdDb(source, {
+      depth: skipsContent === true ? 'log' : 'full',
+      progress,
+      onRow: depth === 'restore' ? onRow : usage?.add,
+    });
     const problem = firstProblem(db);
     if (skipsContent === true && problem === null)
       return { term: db.term, index: db.consistentIndex, formatVersion: db.storageVersion ?? db.clusterVersion };
@@ -103,8 +113,11 @@ function readImage(
     list.pass('pages', `all pages reachable, none twice; bolt transaction ${db.bolt.txid}`);
     if (depth === 'restore') tryRestore(db, list);
     if (records !== undefined) emitKeys(BoltFile.open(source), records);
+    const image = describeImage(db, list);
+    if (depth === 'restore' && db.scan !== null && image.state != null)
+      SEEN_KUBERNETES_KEYS.set(image.state, isKubernetes);
     return {
-      ...describeImage(db, list),
+      ...image,
       ...(usage && { usage: db.scan === null ? readKeyUsage(db.bolt) : usage.end() }),
       ...(readsOrigin === true && { origin: readOrigin(db) }),
     };
