@@ -34,7 +34,7 @@ describe("a shipper's backlog", () => {
   }
   const beforeElection = (count: number): number[] => [...Array(count - 1).fill(1), 2];
 
-  for (const count of [10, 30])
+  for (const count of [10, 20])
     it(`of ${count} MB is read once, also after an election, and twice where memory does not hold it`, async () => {
       for (const [terms, options, most] of [
         [Array(count).fill(1), {}, count],
