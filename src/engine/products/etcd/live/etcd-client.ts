@@ -101,7 +101,8 @@ const CHANNEL_OPTIONS = {
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
   // Only one window arrives in each round trip. With HTTP/2's default of 64 KB, 80 ms would allow less than 1 MB/s.
-  'grpc-node.flow_control_window': 16 * 1024 * 1024,
+  // It is renewed when half of it is used, so this much keeps at least 16 MB under way.
+  'grpc-node.flow_control_window': 32 * 1024 * 1024,
 } as const;
 
 /**
