@@ -24,6 +24,10 @@ import {
 } from '../../system/settle.ts';
 import { type StateAsOf, stateOfSnapshot } from '../../model/state-as-of.ts';
 import { listTree } from '../../system/tree.ts';
+import { isDirectory, isFile } from '../../system/file-source.ts';
+import { StateCopy } from '../../system/state-copy.ts';
+import { isDiskFull } from '../../system/full-disk.ts';
+import { orElse } from '../../system/or-else.ts';
 import { Room } from '../../system/room.ts';
 import { followLink } from '../install/work-area.ts';
 import type { Replay, Replayed, ReplayReport } from '../replay/plan.ts';
@@ -33,6 +37,7 @@ import { openSnapshot, verifyOne } from '../snapshot/one-snapshot.ts';
 
 /** The suffix of the directory in which the result is built. A killed run leaves nothing else. */
 const SUFFIX = '.restore';
+const ELSEWHERE = 'Free some space there, or restore into another directory';
 
 /**
  * Creates a directory completely or not at all. `build` fills a temporary one on the same filesystem, which is synced,
@@ -46,14 +51,28 @@ export async function buildAtomically<T>(
   check: (directory: string, built: T) => Promise<void>,
   ops: FileOps = REAL_FILES,
 ): Promise<T> {
+  return await withBuildSite(into, ops, (site) => site.complete(build, check));
+}
+
+/** The locked place in which one directory is built. All that is left in it is removed. */
+interface BuildSite {
+  /** A name for a file that is no part of the result. */
+  readonly spareFile: string;
+  readonly complete: <T>(
+    build: (directory: string) => Promise<T>,
+    check: (directory: string, built: T) => Promise<void>,
+  ) => Promise<T>;
+}
+
+async function withBuildSite<T>(into: string, ops: FileOps, work: (site: BuildSite) => Promise<T>): Promise<T> {
   const target = followLink(path.resolve(into));
   cleanUpInterruptedRestore(target, ops);
   makeDirectories(ops, path.dirname(target), 0o755);
   const isThere = ops.facts(target) !== null;
   const home = chooseBuildDirectory(ops, target, SUFFIX);
   const release = lockRestore(home, ops);
-  try {
-    const directory = path.join(home, path.basename(target));
+  const directory = path.join(home, path.basename(target));
+  const complete: BuildSite['complete'] = async (build, check) => {
     const built = await build(directory);
     if (isThere) giveTo(directory, target, ops);
     for (const { path: below } of listTree(directory, ops)) syncPath(ops, path.join(directory, below));
@@ -64,6 +83,9 @@ export async function buildAtomically<T>(
     refuseTaken(target, ops);
     moveIntoPlace(ops, home, directory, target);
     return built;
+  };
+  try {
+    return await work({ spareFile: `${directory}.state`, complete });
   } finally {
     // A complete result that was only partly moved is kept, so that the next run can finish the move.
     if (findUnmoved(ops, home) === null) removeTree(ops, home);
@@ -128,6 +150,8 @@ function lockRestore(home: string, ops: FileOps): () => void {
     const { code } = cause as NodeJS.ErrnoException;
     // Another run has just created or removed the directory.
     const isRace = code === 'EEXIST' || code === 'ENOENT';
+    // It is removed only if it is empty, and so not that of another run.
+    if (isDiskFull(cause)) orElse(() => ops.removeDirectory(home), undefined);
     if (!isRace && !(cause instanceof RefusedError)) throw cause;
     throw new RefusedError(
       'restore-running',
@@ -218,10 +242,12 @@ export async function restoreSnapshot(
   else cleanUpInterruptedRestore(target, ops);
   const { replay } = request;
   if (replay === undefined) {
-    const snapshot = request.verified ?? (await verifyForRestore(request));
-    if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
-    using plain = await openSnapshot(request.file, snapshot);
-    return await restoreFrom({ file: plain.path, snapshot }, request, ops, target);
+    // A snapshot that is refused must not leave the directories above the target behind.
+    const mayCopy =
+      request.act && request.verified === undefined && isFile(request.file) && isDirectory(path.dirname(target));
+    return mayCopy && ops === REAL_FILES
+      ? await withBuildSite(target, ops, (site) => verifyAndRestore(request, ops, target, site))
+      : await verifyAndRestore(request, ops, target);
   }
   const snapshot = requireChecksum(replay.base.snapshot, request.overrides);
   if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
@@ -232,11 +258,19 @@ export async function restoreSnapshot(
   return { ...report, snapshot, asOf: replay.asOf, replay: { ...replay.report, state } };
 }
 
-/** A member for another machine is built in scratch space. */
-function roomAt(target: string, into: string): Room {
-  const hint =
-    target === into ? 'Free some space there, or restore into another directory' : 'Set TMPDIR to a larger disk';
-  return new Room(target, 'the restored member', hint);
+/** With a site, the state is copied there while it is verified, and the build begins with that copy. */
+async function verifyAndRestore(
+  order: RestoreOrder,
+  ops: FileOps,
+  target: string,
+  site?: BuildSite,
+): Promise<RestoreReport> {
+  using stateCopy = site && new StateCopy(site.spareFile);
+  const request = { ...order, stateCopy };
+  const snapshot = request.verified ?? (await verifyForRestore(request));
+  if (request.requiresRecordedAge) requireRecordedAge(snapshot, Date.now());
+  using plain = await openSnapshot(request.file, snapshot);
+  return await restoreFrom({ file: plain.path, snapshot }, request, ops, target, site);
 }
 
 async function restoreFrom(
@@ -244,6 +278,7 @@ async function restoreFrom(
   request: RestoreRequest,
   ops: FileOps,
   target: string,
+  site?: BuildSite,
 ): Promise<RestoreReport> {
   const recipe = await findRecipe(snapshot, { ...request, log: log ?? request.log }, file);
   const report = {
@@ -259,11 +294,13 @@ async function restoreFrom(
     ...recipe.facts,
   };
   // A simulated disk fails its writes by itself.
-  if (ops === REAL_FILES) roomAt(target, request.into).require(stateBytes(snapshot));
+  if (ops === REAL_FILES && request.stateCopy?.isWhole !== true)
+    new Room(target, 'the restored member', ELSEWHERE).require(stateBytes(snapshot));
   if (!request.act) return { ...report, state: 'preview', checks: [] };
   let checks: CheckLine[] = [];
-  await buildAtomically(
-    target,
+  const complete: BuildSite['complete'] =
+    site?.complete ?? ((build, check) => buildAtomically(target, build, check, ops));
+  await complete(
     (directory) => recipe.build(directory),
     async (directory, built) => {
       checks = recipe.check(directory, built);
@@ -274,7 +311,6 @@ async function restoreFrom(
           'Nothing was left behind. This is a bug: report it with the snapshot',
         );
     },
-    ops,
   );
   return { ...report, state: 'restored', member: recipe.member, start: recipe.start, checks };
 }
@@ -285,9 +321,11 @@ export async function verifyForRestore({
   overrides,
   progress,
   keys,
-}: Pick<RestoreRequest, 'file' | 'overrides' | 'progress' | 'keys'>): Promise<SnapshotFileReport> {
+  stateCopy,
+}: Pick<RestoreRequest, 'file' | 'overrides' | 'progress' | 'keys' | 'stateCopy'>): Promise<SnapshotFileReport> {
   const { report } = await verifyOne(file, {
     depth: 'restore',
+    stateCopy,
     ...(keys && { keys }),
     ...(progress === undefined ? {} : { progress }),
   });

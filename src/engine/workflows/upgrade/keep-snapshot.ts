@@ -14,11 +14,10 @@ import { runTask } from '../../sites/task.ts';
 import { workIn } from '../../sites/data/change.ts';
 import { listData } from '../../sites/data/listing.ts';
 import { WORK_DIRECTORY } from '../../system/not-data.ts';
+import { explainFullDisk } from '../../system/full-disk.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import type { UpgradePlan, UpgradeSnapshot } from './upgrade-plan.ts';
 
-const DOWNLOAD_MS = 3_600_000;
-const SILENCE_MS = 120_000;
 /** The disk may be that of the server, which needs room for snapshots of its own. */
 const ROOM_FACTOR = 4;
 const SPARE_BYTES = 64 * 1024 ** 2;
@@ -30,12 +29,11 @@ export async function fetchSnapshot(
 ): Promise<DownloadedSnapshot> {
   try {
     return await downloadSnapshot(cluster, path.join(scratchDirectory(), 'snapshot'), {
-      timeoutMs: DOWNLOAD_MS,
-      silenceMs: SILENCE_MS,
       shown: 'the snapshot',
       progress: (_done, _total, text) => progress(`saving ${text}`),
     });
-  } catch (cause) {
+  } catch (thrown) {
+    const cause = explainFullDisk(thrown);
     if (cause instanceof InspectorError || (cause as NodeJS.ErrnoException).code === undefined) throw cause;
     throw new CheckFailedError(`it cannot be stored on this machine: ${(cause as Error).message}`, '', { cause });
   }
@@ -79,7 +77,7 @@ async function storeOn({ host: own, data }: HostServer, taken: DownloadedSnapsho
     );
   const prefix = `${directory}/${plan.kind}-${plan.from.replaceAll(/[^\w.-]/g, '-')}-${plan.planId.slice(0, 8)}-`;
   const file = `${prefix}${new Date(taken.takenAtMs).toISOString().replaceAll(/\D/g, '')}.snap`;
-  await sendFile(host, taken.path, file);
+  await sendFile(host, taken, file);
   await host.run('for old in "$1"*.snap; do [ "$old" = "$2" ] || rm -f -- "$old"; done', [prefix, file]);
   return `${host.target}:${file}`;
 }
