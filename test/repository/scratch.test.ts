@@ -13,7 +13,7 @@ const SOURCE = new URL('../../src/engine/workflows/repository/source.ts', import
 describe('the scratch space of a backup', () => {
   const children: ChildProcess[] = [];
   let scratch: string;
-  beforeEach(() => (scratch = temporaryDirectory('raft-inspector-scratch-')));
+  beforeEach(() => (scratch = temporaryDirectory('scratch-')));
   afterEach(() => {
     for (const child of children.splice(0)) child.kill('SIGKILL');
     fs.rmSync(scratch, { recursive: true });

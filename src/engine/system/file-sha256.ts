@@ -110,21 +110,18 @@ function waitForThread({ state, doneChunks, bytes }: Job, onProgress: (doneBytes
 
 /**
  * The thread runs the text of this function, so that no bundle has to carry a file for it. It must therefore use nothing
- * but its parameters and globals.
+ * but its parameters and globals, and define no function, for whose name a compiler would add a helper.
  */
 function hashInThread(job: Job, files: typeof fs, { createHash }: typeof crypto): void {
   const { state, states, copy } = job;
   let target = -1;
   let isCopying = copy !== null;
-  const tryCopying = (work: () => unknown): void => {
+  try {
     try {
-      if (isCopying) work();
+      if (copy !== null) target = files.openSync(copy.file, 'r+');
     } catch {
       isCopying = false;
     }
-  };
-  try {
-    tryCopying(() => (target = files.openSync(copy?.file ?? '', 'r+')));
     const hash = createHash('sha256');
     const [chunk, zeros] = [Buffer.alloc(job.chunkBytes), Buffer.alloc(job.chunkBytes)];
     for (let at = 0; at < job.bytes; Atomics.add(job.doneChunks, 0, 1)) {
@@ -132,18 +129,20 @@ function hashInThread(job: Job, files: typeof fs, { createHash }: typeof crypto)
       const read = files.readSync(job.fd, chunk, 0, Math.min(chunk.length, job.bytes - at), at);
       if (read === 0) return;
       hash.update(chunk.subarray(0, read));
-      tryCopying(() => {
-        for (let done = chunk.equals(zeros) ? read : 0; done < read;)
+      try {
+        for (let done = isCopying && !chunk.equals(zeros) ? 0 : read; done < read;)
           done += files.writeSync(target, chunk, done, read - done, at + done);
-      });
+      } catch {
+        isCopying = false;
+      }
       at += read;
     }
     job.digest.set(hash.digest());
     if (copy !== null && isCopying) Atomics.store(copy.isWhole, 0, 1);
     Atomics.store(state, 0, states.done);
     Atomics.notify(state, 0);
-    // The disk works while the caller is still busy.
-    tryCopying(() => files.fdatasyncSync(target));
+    // The disk works while the caller is still busy. The caller syncs the copy too, and so learns of a failure.
+    if (isCopying) files.fdatasyncSync(target);
   } finally {
     Atomics.compareExchange(state, 0, states.working, states.abandoned);
     Atomics.notify(state, 0);
