@@ -211,9 +211,9 @@ describe('the guide, on three hosts with etcd', function () {
     await assertWhole();
   });
 
-  it('has produced every screen, except those of test/kubernetes/campaigns/guide.test.ts', () => {
+  it('has produced every screen, except those of kubernetes/campaigns/guide and live/status', () => {
     assert.deepEqual(
-      reader.listUnchecked(Object.values(GUIDE)).filter((line) => !line.includes('--statefulset')),
+      reader.listUnchecked(Object.values(GUIDE)).filter((line) => !/--statefulset|raft-inspector status$/.test(line)),
       [],
     );
   });

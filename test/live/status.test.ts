@@ -11,6 +11,7 @@ import { EtcdTrio } from '../helpers/etcd-trio.ts';
 import { hashicorpBinary } from '../helpers/hashicorp-servers.ts';
 import { until } from '../helpers/lab.ts';
 import { type LoneServer, startLone } from '../helpers/lone-server.ts';
+import { checkScreen, findCommand, GUIDE } from '../helpers/manual.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
 
 const LONE = ['consul', 'nomad', 'vault'] as const;
@@ -46,7 +47,7 @@ describe('live: status of four products', function () {
     assert.ok(lines.length <= 24 && lines.every((line) => line.length <= 100), screen.said);
     const { data, next } = JSON.parse(json.stdout);
     if (code === 10) assert.ok(screen.stdout.includes('raft-inspector drill run restore --profile consul'));
-    return { next, rows: Object.fromEntries(data.clusters.map((row) => [row.profile, row])) };
+    return { next, screen: screen.stdout, rows: Object.fromEntries(data.clusters.map((row) => [row.profile, row])) };
   }
 
   async function follow(profile: string, directory: string, ...more: string[]): Promise<RunningCli> {
@@ -142,7 +143,9 @@ describe('live: status of four products', function () {
   });
 
   it('exits with 3 for a stopped voter, a dead shipper and a failed check, beside a cluster that is gone', async () => {
-    await Promise.all([trio.kill('n3'), shippers[2].interrupt(), shippers[3].interrupt()]);
+    await Promise.all([trio.kill('n3'), shippers[2].interrupt()]);
+    checkScreen(GUIDE.diagnose, findCommand(GUIDE.diagnose, /status$/), (await status(3)).screen);
+    await shippers[3].interrupt();
     const checking = await follow('vault', at('vault'), '--rehearse-every', '10s', '--check', 'false');
     await until('the rehearsal', async () => checking.stdout.includes('the rehearsal has failed'), 90_000);
     await lone.consul.server.kill();
