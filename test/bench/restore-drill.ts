@@ -1,5 +1,5 @@
 // A restore drill against recover run on the same backup and targets. See docs/benchmark.md for the method.
-// Usage: npm run bench:restore-drill -- [--only etcd,vault,docker,pods] [--rounds 3]
+// Usage: npm run bench:restore-drill -- [--only etcd,vault,docker,pods] [--rounds 3] [--default-timers]
 import assert from 'node:assert/strict';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
@@ -18,6 +18,7 @@ const { values: options } = parseArgs({
   options: {
     only: { type: 'string', default: 'etcd,consul,nomad,vault,docker,pods' },
     rounds: { type: 'string', default: '3' },
+    'default-timers': { type: 'boolean', default: false },
   },
 });
 
@@ -36,7 +37,7 @@ function succeed({ code, stdout, stderr }: Result): string {
 }
 
 async function onHosts(product: ProductName): Promise<Stage> {
-  const bed = await startBed({ product });
+  const bed = await startBed({ product, hasDefaultTimers: options['default-timers'] });
   await writeKeys(bed, 'kept', 1);
   succeed(await bed.cli(['snapshot', 'save', ...bed.hostFlags(), '--repo', 'repo']));
   const unseal = product === 'vault' ? ['--unseal-command', `vault write sys/unseal key=- <${UNSEAL_KEY_FILE}`] : [];

@@ -1,11 +1,11 @@
-// A rolling restart against a plain loop and release 0.4.0, on the test bed. See docs/benchmark.md for the method.
-// Usage: npm run bench:upgrade -- [--only etcd,vault] [--rounds 3]
+// A rolling restart against a plain loop and release 0.5.0, on the test bed. See docs/benchmark.md for the method.
+// Usage: npm run bench:upgrade -- [--only etcd,vault] [--rounds 3] [--default-timers] [--no-loop]
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { releasedBuild, SALVAGE_RELEASE } from '../helpers/released-build.ts';
+import { LAST_RELEASE, releasedBuild } from '../helpers/released-build.ts';
 import { type Bed, LAPTOP, startBed, waitFor } from '../hosts/bed/bed.ts';
 import { type, typedFlags, type Upgradable, whileWriting } from '../hosts/releases.ts';
 
@@ -13,6 +13,8 @@ const { values: options } = parseArgs({
   options: {
     only: { type: 'string', default: 'etcd,consul,nomad,vault' },
     rounds: { type: 'string', default: '3' },
+    'default-timers': { type: 'boolean', default: false },
+    'no-loop': { type: 'boolean', default: false },
   },
 });
 
@@ -32,9 +34,11 @@ async function plainLoop(bed: Bed): Promise<() => Promise<void>> {
 async function withTool(bed: Bed, program: string): Promise<() => Promise<void>> {
   const to = /\d+\.\d+\.\d+/.exec(await bed.root(1, `${bed.installer.name} --version`))![0];
   // The restarts are measured, and not the watch of the first member.
-  const soak = program === 'raft-inspector' ? '--soak 0s ' : '';
   const file = `plan-${(plans += 1)}.yaml`;
-  const planned = await type(bed, `${program} upgrade plan --to ${to} ${soak}${bed.hostFlags().join(' ')} -o ${file}`);
+  const planned = await type(
+    bed,
+    `${program} upgrade plan --to ${to} --soak 0s ${bed.hostFlags().join(' ')} -o ${file}`,
+  );
   assert.equal(planned.code, 0, planned.said);
   return async () => {
     const done = await type(bed, `${program} upgrade run ${file} ${typedFlags(bed)} --execute`);
@@ -46,14 +50,14 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]!;
 }
 
-const built = releasedBuild(SALVAGE_RELEASE);
+const built = releasedBuild(LAST_RELEASE);
 if ('missing' in built) throw new Error(built.missing);
 const earlier = path.resolve(built.bin, '../..');
 fs.chmodSync(earlier, 0o755);
 const WAYS: Record<string, (bed: Bed) => Promise<() => Promise<void>>> = {
-  'plain loop': plainLoop,
+  ...(!options['no-loop'] && { 'plain loop': plainLoop }),
   'upgrade run': (bed) => withTool(bed, 'raft-inspector'),
-  'release 0.4.0': (bed) => withTool(bed, `node /opt/earlier/${path.relative(earlier, built.bin)}`),
+  'release 0.5.0': (bed) => withTool(bed, `node /opt/earlier/${path.relative(earlier, built.bin)}`),
 };
 
 console.log(
@@ -63,6 +67,7 @@ console.log('| product | way | time | longest pause | failed writes | lost write
 for (const product of options.only.split(',') as Upgradable[]) {
   const bed = await startBed({
     product,
+    hasDefaultTimers: options['default-timers'],
     customize: (disk, n) => (n === LAPTOP ? disk.share(earlier, '/opt/earlier') : undefined),
   });
   const rows: { way: string; seconds: number; longestPauseMs: number; failed: number; lost: number }[] = [];
@@ -78,6 +83,7 @@ for (const product of options.only.split(',') as Upgradable[]) {
         seconds = (performance.now() - startedAt) / 1000;
       });
       rows.push({ way, seconds, ...written });
+      console.error(`${product}, ${way}: ${seconds.toFixed(1)} s, ${JSON.stringify(written)}`);
     }
   await bed.stop();
   for (const way of Object.keys(WAYS)) {

@@ -52,9 +52,10 @@ continues an unfinished upgrade from any directory, and changes nothing once the
 that upgrade plan wrote, it follows that plan. Without --execute, it shows every obstacle that it can find.
 
 Before the first stop, it checks the conditions of the new release, lets the installed program check the real settings,
-and keeps a snapshot on a host. A member is stopped only after all others have been healthy for a few seconds. The next
+and keeps a snapshot on a host. A member is stopped only while all others are seen to work. The next
 one follows when it runs the new version, has caught up, takes clients at its address, and has passed --check. The first
-member is also watched for two minutes, or for 15 seconds in a rolling restart. --soak sets that time for every member.
+member is also watched for two minutes, or for 15 seconds in a rolling restart, and so is a later one for up to 15
+seconds if its settings may have changed. --soak sets the time for every member.
 The old leader is restarted last. A member that restarts by itself stops the run.
 
 With hosts, each member is restarted through its service. Install the new version first, or let --hook-prepare do that.

@@ -59,7 +59,7 @@ export type WayToReturn =
 
 /** What a rolling upgrade has to know about a product. */
 export interface UpgradeRules {
-  /** How long all members must be healthy before the next one is stopped. */
+  /** How long all members must be healthy before the next one is stopped, after trouble that nothing explains. */
   readonly stableMs: number;
   /** True if a server may need keys after each start. */
   readonly startsSealed?: boolean;

@@ -28,6 +28,8 @@ export interface BedOptions {
   readonly supervisor?: Supervisor;
   /** 1000 by default. Consul, Nomad and Vault take it in whole seconds. */
   readonly electionMs?: number;
+  /** Leaves the timers of elections and of autopilot at the defaults of the product. Short ones hide waits. */
+  readonly hasDefaultTimers?: boolean;
   /** `memory` by default. */
   readonly volumes?: MachineOptions['volumes'];
   /** An hour by default. */
@@ -94,6 +96,7 @@ export class Bed extends Machines {
   /** The hosts that form the cluster at first. */
   readonly members: readonly number[];
   readonly electionMs: number;
+  readonly hasDefaultTimers: boolean;
 
   constructor(
     directory: string,
@@ -103,6 +106,7 @@ export class Bed extends Machines {
     this.installer = installerOf(bedOptions);
     this.members = this.hosts.slice(0, bedOptions.hosts ?? 3);
     this.electionMs = bedOptions.electionMs ?? 1000;
+    this.hasDefaultTimers = bedOptions.hasDefaultTimers ?? false;
   }
 
   /** `--host` with these hosts, and the commands for the service if there is no systemd. */

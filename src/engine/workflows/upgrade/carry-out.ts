@@ -1,6 +1,5 @@
 // Carries out an upgrade or a rollback under the lock, and reports how it has ended.
 import { InspectorError, OvertakenError, RefusedError, UsageError } from '../../errors.ts';
-import { findTrouble } from '../../live/cluster-checks.ts';
 import { resultOrError, unlessFailed } from '../../live/failures.ts';
 import type { MemberList } from '../../live/member-list.ts';
 import { CLEAR_FORECAST, type Forecast, mergeForecasts } from '../../model/forecast.ts';
@@ -62,7 +61,6 @@ export interface PreparedUpgrade extends UpgradeRequest, RestartOptions {
   readonly shown: UpgradeReport;
   /** Why the operator has to confirm it, or null. */
   readonly severe: string | null;
-  readonly healthyAtMs: number | undefined;
 }
 
 /** How a run speaks with the operator. `onBegin` is called under the lock, before the first step. */
@@ -82,7 +80,6 @@ export type UpgradeEnd = { readonly report: UpgradeReport } &
 /** Finds the means of a run. It only reads. */
 export async function prepareUpgrade(request: UpgradeRequest, options: RestartOptions): Promise<PreparedUpgrade> {
   const { plan: found, list, records } = request;
-  const healthyAtMs = findTrouble(list) === null ? REAL_CLOCK.nowMs() : undefined;
   const inherited = request.inherit(records, request.events).map((each) => ({ ...each, planId: found.planId, at: '' }));
   const events = [...request.events, ...inherited];
   const present = withPresentMembers(found, list, events, records);
@@ -93,7 +90,7 @@ export async function prepareUpgrade(request: UpgradeRequest, options: RestartOp
   const voters = Math.max(...[list.members, plan.members].map(votersIn));
   const outage = voters < 3 ? `with ${counted(voters, 'voter')} every restart stops the cluster` : null;
   const severe = isOver(shown) ? null : (outage ?? request.doubt ?? null);
-  return { ...request, ...options, plan, events, means, shown, severe, healthyAtMs };
+  return { ...request, ...options, plan, events, means, shown, severe };
 }
 
 /** A restart command in the plan may install the new version, so it is preferred to the services. */
@@ -152,7 +149,7 @@ export async function carryOutUpgrade(
   prepared: PreparedUpgrade,
   { onBegin, ...dialogue }: Dialogue,
 ): Promise<UpgradeEnd> {
-  const { file, plan, opened, list, shown, means, extent, healthyAtMs, progress, settleMs = SETTLE_MS } = prepared;
+  const { file, plan, opened, list, shown, means, extent, progress, settleMs = SETTLE_MS } = prepared;
   const { cluster, endpoints, through } = opened;
   const journal = UpgradeJournal.open(file, plan.planId);
   const { events } = journal;
@@ -172,7 +169,6 @@ export async function carryOutUpgrade(
       journal,
       gate,
       share,
-      healthyAtMs,
       settleMs,
       progress,
       onForecast: (more) => {

@@ -84,6 +84,11 @@ export class MemberHosts {
     return unlessFailed(this.find(id)?.service.identify?.() ?? Promise.resolve(null));
   }
 
+  /** The files of a member's settings that are newer than its process. Null if that cannot be found out. */
+  listEditedFiles(id: string): Promise<readonly string[] | null> {
+    return unlessFailed(this.find(id)?.nextStart?.listEditedFiles?.() ?? Promise.resolve(null));
+  }
+
   /** Reads the program and the settings of a member again, after a hook may have changed them. */
   async refresh(id: string): Promise<void> {
     const found = this.locate(id);

@@ -12,6 +12,7 @@ import type { Service } from '../../sites/services/service.ts';
 import { type Clock, waitUntil } from '../../system/wait.ts';
 import { hookOf, hooksOf } from './hooks.ts';
 import type { Preparation } from './preparation.ts';
+import { settingsSoakMs } from './soak.ts';
 import { addressesBefore, attemptOf, findUnfinishedMember, listFaulty, type UpgradeEvent } from './upgrade-journal.ts';
 import { isAbsent } from './upgrade-plan.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
@@ -161,13 +162,15 @@ export async function restartMember(
   const name = nameOf(list, id);
   const service = serviceOf(upgrade, { ...member, name });
   const { begun, isCutOff, isJournaled } = readAttempt(id, service, journal.events);
-  const [others, presence, addresses, before] = await Promise.all([
+  const [others, presence, addresses, before, edited] = await Promise.all([
     connectThroughOthers(id, list, run),
     watchRestart(upgrade, member, list, begun),
     addressesBefore(id, journal.events) ?? findOpenAddresses(upgrade, member, list),
     // A restart command may fail before it has touched its member, which a rollback has to know.
     service instanceof HookService ? run.hosts?.identifyProcess(id) : null,
+    run.hosts?.listEditedFiles(id) ?? null,
   ]);
+  const probationMs = settingsSoakMs(upgrade.plan, edited);
   let gap = (): Promise<number> => Promise.resolve(0);
   let isConfirmed = false;
   const restarting = { id, name, service, mark: list.commitIndex, presence, isConfirmed: () => isConfirmed };
@@ -176,8 +179,8 @@ export async function restartMember(
       return { isObserved: await waitUntilRestarted(upgrade, restarting), gapMs: 0 };
     const [pass] = await run.gate.admit([{ name, service, permit: permitFor(upgrade, member, list) }], lastLook);
     const process = presence?.process ?? before;
-    if (!isJournaled)
-      journal.add({ event: 'restart', member: id, term: list.term, addresses, ...(process && { process }) });
+    const known = { ...(process && { process }), ...(probationMs > 0 && { probationMs }) };
+    if (!isJournaled) journal.add({ event: 'restart', member: id, term: list.term, addresses, ...known });
     gap = measureGap(others ?? cluster, run);
     const isObserved = await noteFailure(run, id, async () => {
       if (service !== null) return restartAndWait(upgrade, pass, restarting);

@@ -14,8 +14,8 @@ import type { UpgradePlan } from './upgrade-plan.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 import { UpgradedMembers } from './upgraded-members.ts';
 import { verifyMember } from './verify-member.ts';
-import { judgeWayBack } from './version-rules.ts';
-import { listExcused, pauseUntil, type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
+import { judgeWayBack, upgradeRules } from './version-rules.ts';
+import { listExcused, type StableOptions, waitUntilStable, withoutMembers } from './waits.ts';
 
 const ASK_MS = 5000;
 const HAND_OVER_MS = 15_000;
@@ -24,7 +24,7 @@ const STALE_MS = 500;
 
 /**
  * Restarts the members one at a time in the new version. Progress is read from the cluster before each member, so an
- * interrupted run repeats nothing. Between two restarts, all members must stay healthy for a while.
+ * interrupted run repeats nothing. The next member follows once the last one has proven itself.
  */
 export async function runUpgrade(cluster: LiveCluster, plan: UpgradePlan, run: UpgradeRun): Promise<void> {
   const upgrade = { cluster, plan, run };
@@ -42,21 +42,17 @@ class Rollout {
   private hasPassedNoReturn = false;
   /** Set after the gate has found a member that only seemed healthy. */
   private isWary = false;
-  private healthyAtMs: number | undefined;
-  /** No member is stopped before this time. The gate already looks during the end of the wait. */
-  private stableAtMs = -Infinity;
 
   constructor(private readonly upgrade: Upgrade) {
     this.preparation = new Preparation(upgrade);
     this.upgraded = new UpgradedMembers(upgrade);
-    this.healthyAtMs = upgrade.run.healthyAtMs;
   }
 
   async restartMembers(): Promise<void> {
     const { plan, run } = this.upgrade;
     const { events } = run.journal;
     const due = plan.members.filter((member) => !isUpgraded(plan, member, events)).map(({ id }) => id);
-    // The programs on the hosts are tried while the first wait runs.
+    // The programs on the hosts are tried during the first look at the cluster.
     if (
       !run.oneStep &&
       run.mostMembers === undefined &&
@@ -78,7 +74,6 @@ class Rollout {
     const { mostMembers = Infinity } = run;
     const list = await this.waitUntilStable({
       repair: (now) => repeatFailedRestart(upgrade, now, preparation),
-      onEarlyEnd: (endsAtMs) => void (this.stableAtMs = endsAtMs),
     });
     if (!this.isResumed && !events.some(({ event }) => event === 'done')) {
       this.isResumed = true;
@@ -113,6 +108,7 @@ class Rollout {
     await preparation.rehearse(named);
     const list = run.nowMs() - lookedAt > STALE_MS ? await this.lookAgain(stable, next) : stable;
     if (list === null || memberOf(list, next.id)?.isLeader !== true || !(await handOver(upgrade, list))) return list;
+    this.upgraded.note({ kind: 'election' });
     return this.waitUntilStable({ after: 'hand-over' });
   }
 
@@ -143,7 +139,6 @@ class Rollout {
     upgraded.forget(member.id);
     let isStopping = false;
     const lastLook = async (): Promise<void> => {
-      await pauseUntil(upgrade.run, this.stableAtMs);
       await upgraded.check();
       isStopping = true;
     };
@@ -153,9 +148,12 @@ class Rollout {
       return null;
     });
     this.isWary = outcome === null;
-    if (outcome !== null) this.healthyAtMs = upgrade.run.nowMs();
-    if (outcome !== null) await verifyMember(upgrade, upgraded, { member, list }, outcome);
-    return outcome !== null;
+    if (outcome === null) return false;
+    upgraded.note({ kind: 'restart', member: member.id, reportLagMs: upgradeRules(upgrade.plan.kind).stableMs });
+    if (member.isLeader) upgraded.note({ kind: 'election' });
+    await verifyMember(upgrade, upgraded, { member, list }, outcome);
+    if (!outcome.isObserved) upgraded.note({ kind: 'unproven' });
+    return true;
   }
 
   private async finish(): Promise<void> {
@@ -165,16 +163,14 @@ class Rollout {
   }
 
   /** The gate sees for itself that the others work, which can take seconds. Only other steps need that from the wait. */
-  private waitUntilStable(options: StableOptions): Promise<MemberList> {
+  private waitUntilStable(options: Omit<StableOptions, 'upgraded'>): Promise<MemberList> {
     const { cluster, plan, run } = this.upgrade;
     const confirms = (list: MemberList): boolean => {
       const [next] = listRemaining(plan, list, run.journal.events);
       const movesLeader = next?.isLeader === true && cluster.choosesLeader !== false;
       return this.isWary || next === undefined || movesLeader;
     };
-    const { upgraded, healthyAtMs } = this;
-    this.healthyAtMs = undefined;
-    return waitUntilStable(this.upgrade, { upgraded, confirms, healthyAtMs, ...options });
+    return waitUntilStable(this.upgrade, { upgraded: this.upgraded, confirms, ...options });
   }
 }
 

@@ -31,7 +31,7 @@ export const UPGRADE_EVENT = z.object({
   addresses: z.array(z.string().max(300)).max(20).readonly().exactOptional(),
   /** For `failed`: the restart command lost its connection. For `fault`: what has shown it. */
   cause: z.enum(['cut-off', 'restarted', 'check', 'address', 'earlier-upgrade']).exactOptional(),
-  /** For `fault`: how long the member has to run before it is trusted again. */
+  /** For `fault`, and for a `restart` with settings that may be new: how long the member has to run before it is trusted. */
   probationMs: z.number().nonnegative().exactOptional(),
   snapshot: UPGRADE_SNAPSHOT.exactOptional(),
 });
@@ -100,6 +100,11 @@ const DOWN = {
 export function attemptOf(id: string, events: readonly UpgradeEvent[]): UpgradeEvent[] {
   const own = events.filter(({ member }) => member === id);
   return own.slice(own.findLastIndex(({ event }) => event === 'fault') + 1);
+}
+
+/** How long a member has to run, because of its last fault or of the settings with which it was restarted since. */
+export function probationOf(id: string, events: readonly UpgradeEvent[]): number {
+  return Math.max(...[findFault(id, events), ...attemptOf(id, events)].map((each) => each?.probationMs ?? 0));
 }
 
 export function addressesBefore(id: string, events: readonly UpgradeEvent[]): readonly string[] | undefined {

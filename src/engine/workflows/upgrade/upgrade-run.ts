@@ -50,8 +50,6 @@ export interface UpgradeRun extends Clock {
   readonly settleMs: number;
   /** Throws if a server would lose data by its restart, whoever makes that. Absent if no host is named. */
   readonly refuseStops?: (() => Promise<void>) | undefined;
-  /** When the command has seen all members healthy before it took the lock, if it has. */
-  readonly healthyAtMs?: number | undefined;
   /** Restart one member and stop. */
   readonly oneStep: boolean;
   /** Stop once this many members are done. The default is all. */

@@ -3,6 +3,7 @@ import { CheckFailedError } from '../../errors.ts';
 import { type LiveMember, type MemberList, nameOf } from '../../live/member-list.ts';
 import { showDuration } from '../../model/measure-words.ts';
 import type { Presence } from '../../operations/restart/watch-presence.ts';
+import { isSteady, noteSighting, type Sighting, UNSEEN } from './steadiness.ts';
 import { isUnfinished, isUpgraded, type NewEvent, restartRecord } from './upgrade-journal.ts';
 import type { Upgrade, UpgradeRun } from './upgrade-run.ts';
 
@@ -24,12 +25,21 @@ export function noteFault(
   );
 }
 
-/** Watches the processes of the members that are done. */
+/** Watches the processes of the members that are done, and remembers how steady the cluster has been. */
 export class UpgradedMembers {
   private readonly watched = new Map<string, { name: string; presence: Presence; sinceMs: number }>();
   private lookedAtMs = Number.NEGATIVE_INFINITY;
+  private steadiness = UNSEEN;
 
   constructor(private readonly upgrade: Upgrade) {}
+
+  note(seen: Sighting): void {
+    this.steadiness = noteSighting(this.steadiness, seen, this.upgrade.run.nowMs());
+  }
+
+  isSteady(periodMs: number): boolean {
+    return isSteady(this.steadiness, periodMs, this.upgrade.run.nowMs());
+  }
 
   /** Returns the process of the member, if its host names it. */
   async watch(member: LiveMember, list: MemberList): Promise<string | undefined> {

@@ -8,7 +8,7 @@ import { splitAddress } from '../../system/route.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { hookVariables } from './hooks.ts';
 import { nextSoakMs } from './soak.ts';
-import { addressesBefore, findFault, type NewEvent } from './upgrade-journal.ts';
+import { addressesBefore, type NewEvent, probationOf } from './upgrade-journal.ts';
 import type { Upgrade } from './upgrade-run.ts';
 import { noteFault, type UpgradedMembers } from './upgraded-members.ts';
 import { waitForReplication, waitUntilStable } from './waits.ts';
@@ -42,7 +42,7 @@ export async function verifyMember(
   await waitForReplication(upgrade, member, name);
   const { checkCommands = [] } = plan;
   const { events } = run.journal;
-  const watchMs = Math.max(nextSoakMs(plan, events), findFault(id, events)?.probationMs ?? 0);
+  const watchMs = Math.max(nextSoakMs(plan, events), probationOf(id, events));
   if (watchMs > 0 || checkCommands.length > 0) await waitUntilStable(upgrade, { upgraded, watchMs, subject: id });
   // The wait looks at the processes only now and then, and a soak must not end on a member that has just crashed.
   if (watchMs > 0) await upgraded.check();

@@ -23,80 +23,60 @@ const ASK_MS = 5000;
 const LIST_MS = 10_000;
 const RESTART_MS = 60_000;
 const LOOK_EVERY_MS = 300;
-/** A look at a slow cluster takes as long as this, too. */
-const UNWATCHED_MS = 2000;
-/** Confirming the followers takes the leader's next report. It begins this share of the wait before its end. */
-const HEAD_START = 0.1;
 
 export interface StableOptions {
   /** The last thing that the upgrade did. */
   readonly after?: 'restart' | 'hand-over';
   /** Is called while something is wrong, and returns whether it has done something about it. */
   readonly repair?: (list: MemberList | null) => Promise<boolean>;
-  /** The members whose unasked restart ends the wait. */
-  readonly upgraded?: UpgradedMembers;
-  /** When all members were last seen healthy. A short time since then counts towards the wait. */
-  readonly healthyAtMs?: number | undefined;
+  /** What the run has seen so far, and the members whose unasked restart ends the wait. */
+  readonly upgraded: UpgradedMembers;
   /** How long the cluster is watched at least. */
   readonly watchMs?: number;
   /** A faulty member that has been restarted, and has to be healthy like the others. */
   readonly subject?: string;
   /** Whether the followers have to be seen to work in the end. They have to by default. */
   readonly confirms?: (list: MemberList) => boolean;
-  /** If it is given, a wait that does not confirm them may end a little early. It is told when the wait is over. */
-  readonly onEarlyEnd?: (endsAtMs: number) => void;
 }
 
 /**
  * Waits until it is safe to stop a member. The faulty members may be down, because they are restarted first.
  * @throws {RefusedError} `not-settled`, after the timeout.
  */
-export async function waitUntilStable(upgrade: Upgrade, options: StableOptions = {}): Promise<MemberList> {
+export async function waitUntilStable(upgrade: Upgrade, options: StableOptions): Promise<MemberList> {
   const { cluster, plan, run } = upgrade;
-  const { after = 'restart', repair, upgraded, watchMs = 0, subject, confirms, onEarlyEnd } = options;
+  const { after = 'restart', repair, upgraded, watchMs = 0, subject, confirms } = options;
   const rules = upgradeRules(plan.kind);
-  const stableMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
+  const periodMs = after === 'hand-over' && rules.stopsAfterHandover ? 0 : rules.stableMs;
   const excused = listExcused(plan, run.journal.events).filter((id) => id !== subject);
-  const others = { ...plan, members: plan.members.filter(({ id }) => !excused.includes(id)) };
+  const findTroubleWithout = (list: MemberList, ids: readonly string[]): string | null => {
+    const counted = withoutMembers(list, ids);
+    const others = { ...plan, members: plan.members.filter(({ id }) => !ids.includes(id)) };
+    return findMissingMember(counted, others, run.connection) ?? findTrouble(counted);
+  };
+  const findOnlyCause = (list: MemberList | null): string | undefined =>
+    plan.members.find(({ id }) => list !== null && findTroubleWithout(list, [...excused, id]) === null)?.id;
   const watchedUntil = run.nowMs() + watchMs;
-  let since = Math.max(options.healthyAtMs ?? run.nowMs(), run.nowMs() - UNWATCHED_MS);
-  let term: number | null = null;
   let trouble: string | null = null;
   let unconfirmed: string | null = null;
-  const endWait = async (seen: MemberList, endsAtMs: number): Promise<MemberList> => {
-    const isConfirmed = confirms?.(seen) !== false;
-    await pauseUntil(run, watchedUntil);
-    if (!isConfirmed && onEarlyEnd !== undefined) {
-      onEarlyEnd(endsAtMs);
-      return seen;
-    }
-    const options = { timeoutMs: LIST_MS, mayWrite: true };
-    const list = isConfirmed ? await confirmOtherVoters(cluster, seen, seen.leader, options) : seen;
-    await pauseUntil(run, endsAtMs);
-    return list;
-  };
   const readIfStable = async (): Promise<MemberList | 'repaired' | null> => {
     let list: MemberList | null = null;
-    await upgraded?.checkNowAndThen();
+    await upgraded.checkNowAndThen();
     try {
       list = await cluster.memberList({ timeoutMs: ASK_MS });
-      if (list.term !== (term ?? list.term)) since = run.nowMs();
-      term = list.term;
-      const counted = withoutMembers(list, excused);
-      trouble = findMissingMember(counted, others, run.connection) ?? findTrouble(counted);
-      const endsAtMs = Math.max(since + stableMs, watchedUntil);
-      const lastLookMs = Math.max(since + (1 - HEAD_START) * stableMs, watchedUntil);
-      // The next look would come too late.
-      if (trouble === null && lastLookMs - run.nowMs() < LOOK_EVERY_MS) {
-        list = await endWait(list, endsAtMs);
+      trouble = findTroubleWithout(list, excused);
+      if (trouble === null) upgraded.note({ kind: 'healthy', term: list.term });
+      if (trouble === null && run.nowMs() >= watchedUntil && upgraded.isSteady(periodMs)) {
+        if (confirms?.(list) === false) return list;
+        list = await confirmOtherVoters(cluster, list, list.leader, { timeoutMs: LIST_MS, mayWrite: true });
         trouble = unconfirmed = findTrouble(withoutMembers(list, excused));
         if (trouble === null) return list;
       }
-      if (trouble !== null) since = run.nowMs();
     } catch (error) {
       if (!(error instanceof UnreachableError)) throw error;
-      [trouble, since] = [error.message, run.nowMs()];
+      [list, trouble] = [null, error.message];
     }
+    if (trouble !== null) upgraded.note({ kind: 'trouble', member: findOnlyCause(list) });
     if (trouble !== null && (await repair?.(list)) === true) return 'repaired';
     // After the timeout, reporting progress would throw a general error in place of the refusal below.
     if (run.nowMs() < watchedUntil + run.settleMs) run.progress(trouble ?? describeWatch(watchedUntil - run.nowMs()));
@@ -107,13 +87,9 @@ export async function waitUntilStable(upgrade: Upgrade, options: StableOptions =
     intervalMs: LOOK_EVERY_MS,
     clock: run,
   });
-  if (list === 'repaired') return waitUntilStable(upgrade, { ...options, healthyAtMs: undefined });
+  if (list === 'repaired') return waitUntilStable(upgrade, options);
   if (list !== null) return list;
   throw refuseUnsettled(trouble ?? unconfirmed ?? 'the leader keeps changing');
-}
-
-export async function pauseUntil(clock: Clock, atMs: number): Promise<void> {
-  if (atMs > clock.nowMs()) await clock.pause(atMs - clock.nowMs());
 }
 
 function describeWatch(leftMs: number): string {

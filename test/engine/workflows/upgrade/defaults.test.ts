@@ -94,6 +94,49 @@ describe('the defaults of an upgrade', () => {
       );
     });
 
+  it('waits for no period while every member proves itself', async () => {
+    await run(planned({ kind: 'nomad', to: OLD, soakMs: 0 }));
+    assert.ok(restarts.size === 3 && seconds() < 3, `${seconds()} s`);
+  });
+
+  it('waits for the period after another member has been down for a moment', async () => {
+    cluster.onLook = (list) => {
+      const isDown = restarts.size === 1 && seconds() < restarts.get('n2')! + 1;
+      return listOf(list.members.map((each) => (each.id === 'n3' ? { ...each, healthy: !isDown } : each)));
+    };
+    await run(planned({ kind: 'nomad', to: OLD, soakMs: 0 }));
+    assert.ok(gaps()[0]! >= 10 && gaps()[1]! < 3, gaps().join());
+  });
+
+  it('waits only for the end of a late report that the restarted member is down', async () => {
+    cluster.onLook = (list) => {
+      const isDown = (id: string): boolean => seconds() > restarts.get(id)! + 0.1 && seconds() < restarts.get(id)! + 2;
+      cluster.nowMs += 60;
+      return listOf(list.members.map((each) => ({ ...each, healthy: !isDown(each.id) })));
+    };
+    await run(planned({ kind: 'nomad', to: OLD, soakMs: 0 }));
+    assert.ok(
+      gaps().every((gap) => gap >= 2 && gap < 5),
+      gaps().join(),
+    );
+  });
+
+  it('watches a later member whose settings were edited, also if that watch was interrupted', async () => {
+    const hosts = {
+      find: () => null,
+      servers: [],
+      listEditedFiles: async (id: string) => (id === 'n3' && !restarts.has(id) ? ['/etc/server.yaml'] : []),
+    } as unknown as UpgradeRun['hosts'];
+    const plan = planned({ to: OLD });
+    const progress = (): void => {
+      if (seconds() > restarts.get('n3')! + 10) throw new UnreachableError('interrupted', '');
+    };
+    await assert.rejects(run(plan, { hosts, progress }), /interrupted/);
+    const continuedAt = seconds();
+    await run(plan, { hosts });
+    assert.ok(restarts.get('n1')! >= continuedAt + 15 && seconds() < restarts.get('n1')! + 1, [...restarts].join());
+  });
+
   it('watches no member of a rollback', () => {
     assert.equal(firstSoakMs(planRollBack(planned({ soakMs: 1000 }), cluster.list, [], false)), 0);
   });

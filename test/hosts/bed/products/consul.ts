@@ -1,7 +1,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import type { Bed } from '../bed.ts';
 import type { Installer } from '../installer.ts';
-import { callApi, checkAutopilot, commonParts, installProgram, raftMultiplier } from './hashicorp.ts';
+import { callApi, checkAutopilot, commonParts, installProgram, raftMultiplier, timer } from './hashicorp.ts';
 
 const COMMAND = '/usr/bin/consul agent -config-dir=/etc/consul.d/';
 
@@ -54,7 +54,7 @@ acl {
 }
 
 performance {
-  raft_multiplier = ${raftMultiplier(bed)}
+  ${timer(bed, `raft_multiplier = ${raftMultiplier(bed)}`)}
 }
 `,
     'server.hcl': `server = true
@@ -68,7 +68,7 @@ ports {
 }
 
 autopilot {
-  server_stabilization_time = "2s"
+  ${timer(bed, 'server_stabilization_time = "2s"')}
 }
 `,
   };

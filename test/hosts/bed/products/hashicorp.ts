@@ -45,6 +45,11 @@ export function commonParts(product: HashicorpProduct, port: number) {
   } satisfies Partial<Installer>;
 }
 
+/** A line of the settings that shortens a timer, unless the bed keeps the defaults. */
+export function timer(bed: Bed, line: string): string {
+  return bed.hasDefaultTimers ? '' : line;
+}
+
 /** The factor for the timeouts of hashicorp/raft, whose election timeout is a second. */
 export function raftMultiplier(bed: Bed): number {
   return Math.min(10, Math.ceil(bed.electionMs / 1000));

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { Bed } from '../bed.ts';
 import type { Installer } from '../installer.ts';
 import { waitFor } from '../processes.ts';
-import { callApi, checkAutopilot, commonParts, installProgram, raftMultiplier } from './hashicorp.ts';
+import { callApi, checkAutopilot, commonParts, installProgram, raftMultiplier, timer } from './hashicorp.ts';
 
 const COMMAND = '/usr/bin/nomad agent -config /etc/nomad.d';
 
@@ -66,7 +66,7 @@ consul {
   enabled = true
   bootstrap_expect = ${bed.members.length}
   encrypt = "${gossipKey}"
-  raft_multiplier = ${raftMultiplier(bed)}
+  ${timer(bed, `raft_multiplier = ${raftMultiplier(bed)}`)}
 
   server_join {
     retry_join = ${JSON.stringify(bed.members.map((each) => bed.address(each)))}
@@ -75,7 +75,7 @@ consul {
 }
 
 autopilot {
-  server_stabilization_time = "2s"
+  ${timer(bed, 'server_stabilization_time = "2s"')}
 }
 `,
   };

@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { Bed } from '../bed.ts';
 import type { Installer } from '../installer.ts';
 import { waitFor } from '../processes.ts';
-import { assertVoters, callApi, commonParts, installProgram, raftMultiplier } from './hashicorp.ts';
+import { assertVoters, callApi, commonParts, installProgram, raftMultiplier, timer } from './hashicorp.ts';
 
 const COMMAND = '/usr/bin/vault server -config=/etc/vault.d/vault.hcl';
 
@@ -67,9 +67,9 @@ listener "tcp" {
 storage "raft" {
   path = "${bed.installer.dataDir}"
   node_id = "${bed.name(n)}"
-  performance_multiplier = ${raftMultiplier(bed)}
-  autopilot_reconcile_interval = "1s"
-  autopilot_update_interval = "1s"
+  ${timer(bed, `performance_multiplier = ${raftMultiplier(bed)}`)}
+  ${timer(bed, 'autopilot_reconcile_interval = "1s"')}
+  ${timer(bed, 'autopilot_update_interval = "1s"')}
 ${joins.join('')}}
 `;
 }
@@ -127,7 +127,7 @@ export const vaultInstaller: Installer = {
     bed.keepSecret('token', made.root_token);
     fs.writeFileSync(bed.laptopPath(UNSEAL_KEY_FILE), bed.keepSecret('unseal-key', made.keys[0]!));
     await unseal(bed, 1);
-    const autopilot = { server_stabilization_time: '2s' };
+    const autopilot = { server_stabilization_time: bed.hasDefaultTimers ? '10s' : '2s' };
     await waitFor(
       'a leader',
       () => callApi(bed, 1, 'sys/storage/raft/autopilot/configuration', autopilot),

@@ -29,6 +29,8 @@ export interface NextStart {
   readonly drift: Forecast;
   /** Takes the place of `drift` if the server is going to join as a new member. */
   readonly driftAtJoin?: Forecast;
+  /** Asks the host which files of the settings are newer than the process. Absent unless a unit names them all. */
+  readonly listEditedFiles?: () => Promise<string[]>;
 }
 
 export interface Observed {
@@ -73,7 +75,15 @@ export async function observe(server: Candidate, process: HostProcess | undefine
   // A configuration that was edited no longer shows where the process has opened its files.
   const isMoved = open !== null && (edited.length === 0 || server.read.origin.configurations.length === 0);
   const movedFrom = isMoved ? actual.get('data-dir') : undefined;
-  return { settings, facts, nextStart: { settings: next, fixed, drift }, overrides, ...(movedFrom && { movedFrom }) };
+  const isNamed = server.read.origin.unit !== null && !isScript;
+  const lookup = isNamed && { listEditedFiles: () => findEditedFiles(server, process, files) };
+  return {
+    settings,
+    facts,
+    nextStart: { settings: next, fixed, drift, ...lookup },
+    overrides,
+    ...(movedFrom && { movedFrom }),
+  };
 }
 
 /** A data directory is compared by its absolute path. */
