@@ -250,6 +250,8 @@ const SURVEYORS: Readonly<Record<string, number>> = {
   'engine/operations/rejoin/forecast.ts': 1,
   'engine/operations/rejoin/join.ts': 5,
   'engine/operations/restart/start-server.ts': 2,
+  // It only chooses which server is stopped last, and works without any answer.
+  'engine/operations/restart/stop-together.ts': 1,
   // It only chooses the order in which hosts are tried for a copy, and works without any answer.
   'engine/operations/rehearse/copy-elsewhere.ts': 1,
   // `doctor host` examines one server, and `doctor` reads the terms of its endpoints a second time.

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { RunReport } from '../../src/engine/model/run-report.ts';
-import type { Bed } from './bed/bed.ts';
+import { type Bed, waitFor } from './bed/bed.ts';
+import { readOrEmpty } from './bed/processes.ts';
 
 export interface RunResult {
   readonly code: number | null;
@@ -20,6 +21,16 @@ export async function recoverRun(
   const { code, stdout, stderr } = await bed.cli(['recover', 'run', ...bed.hostFlags(hosts), ...args, '--json']);
   const envelope = JSON.parse(stdout) as Pick<RunResult, 'data' | 'error' | 'next'>;
   return { ...envelope, code, said: `${stderr}\n${stdout}` };
+}
+
+/** Kills a `recover run` with `--case` as soon as its journal matches, or a check holds. */
+export async function killRun(bed: Bed, args: readonly string[], when: RegExp | (() => boolean)): Promise<void> {
+  const journal = bed.laptopPath(`${args[args.indexOf('--case') + 1]}/run.ndjson`);
+  const running = bed.spawnCli(['recover', 'run', ...bed.hostFlags(), ...args, '--json']);
+  const isDue = (): boolean => (when instanceof RegExp ? when.test(readOrEmpty(journal)) : when());
+  await waitFor('the moment of the kill', () => running.hasEnded || isDue(), 300_000, 5);
+  assert.ok(!running.hasEnded, running.stdout);
+  await running.kill();
 }
 
 /** Attests that the old voters which do not answer are off. */

@@ -6,6 +6,7 @@ import type { CutRecord, RecordedSpare } from '../../../model/cut-record.ts';
 import { showList, showTime } from '../../../model/measure-words.ts';
 import type { Gate } from '../../../operations/change/gate.ts';
 import { readLeftCuts } from '../../../operations/change/left-cuts.ts';
+import { stopTogether } from '../../../operations/restart/stop-together.ts';
 import type { Cut } from '../../../sites/cut/cut.ts';
 import { finishInterruptedChange, journalsOf, setDataAside, undoDataChange } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
@@ -101,24 +102,18 @@ function findSpare(record: CutRecord, { host, data }: HostServer, unnamed: reado
   );
 }
 
-export async function stopCopy(servers: readonly HostServer[], gate: Gate): Promise<void> {
-  const passes = await gate.admit(
-    servers.map(({ host, service }) => ({ name: host.name, service, permit: { kind: 'confirmed-outage' } as const })),
-  );
-  await settleAll(passes.map((pass) => pass.stop()));
-}
-
 /** Stops the servers that still have the copy of this drill. Somebody may have put real data on the others. */
 export async function stopOwnCopy(
-  servers: readonly HostServer[],
+  { servers, access }: CutTargets,
   { runId, spares }: CutRecord,
   gate: Gate,
 ): Promise<void> {
   const earlier = spares.flatMap(({ journals }) => journals);
   const areOwn = await settleAll(servers.map(({ data }) => holdsCopy(data, runId, earlier)));
-  await stopCopy(
+  await stopTogether(
     servers.filter((_, at) => areOwn[at]),
     gate,
+    access,
   );
 }
 
@@ -128,7 +123,7 @@ export async function stopOwnCopy(
  */
 export async function removeRemains(
   { record, own }: Remains,
-  { servers, cut }: CutTargets,
+  { servers, access, cut }: CutTargets,
   gate: Gate,
   findServers: () => Promise<readonly HostServer[]>,
   warn: (text: string) => void,
@@ -136,7 +131,7 @@ export async function removeRemains(
   if (record === null || own.length === 0) return cut.lift(servers);
   // A member that still ran would send its data to one that has been emptied.
   const copies = own.map(({ server }) => server);
-  await stopCopy(copies, gate);
+  await stopTogether(copies, gate, access);
   await cut.endProcesses?.(copies);
   await settleAll(own.map(({ server, spare }) => gate.overwrite(spare.host, () => removeCopy(server, spare, record))));
   const restored = await findServers();

@@ -10,6 +10,7 @@ import type { RunReport } from '../../../model/run-report.ts';
 import { Change } from '../../../operations/change/change.ts';
 import { identifyServers } from '../../../operations/observe/probes.ts';
 import { withOperatorChecks } from '../../../operations/rehearse/operator-checks.ts';
+import { stopTogether } from '../../../operations/restart/stop-together.ts';
 import { operatorName } from '../../../operations/steps/operator.ts';
 import { setDataAside } from '../../../sites/data.ts';
 import { listData } from '../../../sites/data/listing.ts';
@@ -22,7 +23,7 @@ import { listRunEvents } from '../../recover/report/statement.ts';
 import type { PreparedRun } from '../../recover/run/run.ts';
 import { RestoreAttempt, type RestoreResult } from './attempt.ts';
 import { refuseBackup } from './backup-fit.ts';
-import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopCopy, stopOwnCopy } from './clean-up.ts';
+import { type CurrentDrill, findRemains, firstChangeId, removeRemains, stopOwnCopy } from './clean-up.ts';
 import { refuseOpenCut, requestCut } from './containment.ts';
 import { describeReached, type Download } from './download.ts';
 import { explainFailure } from './explain-failure.ts';
@@ -148,7 +149,7 @@ class TargetDrill {
     const refusal = isProven ? null : refuseOpenCut(servers, request, detail);
     if (refusal !== null) throw refusal;
 
-    await stopCopy(occupied, gate);
+    await stopTogether(occupied, gate, this.targets.access);
     await settleAll(
       occupied.map(({ host, data }) => gate.overwrite(host.name, () => setDataAside(data, firstChangeId(runId)))),
     );
@@ -265,7 +266,7 @@ class TargetDrill {
     const targets = await this.findServers();
     const remains = await findRemains(targets, own).catch(async (error: unknown) => {
       // A copy that has lost its cut must not go on running.
-      if (own !== undefined && error instanceof RefusedError) await stopOwnCopy(targets.servers, own.record, gate);
+      if (own !== undefined && error instanceof RefusedError) await stopOwnCopy(targets, own.record, gate);
       throw error;
     });
     const findServers = async () => (await this.findServers()).servers;

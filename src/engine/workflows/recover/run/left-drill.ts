@@ -7,6 +7,7 @@ import { resultOrError } from '../../../live/failures.ts';
 import { showList } from '../../../model/measure-words.ts';
 import type { Gate } from '../../../operations/change/gate.ts';
 import { type LeftCut, readLeftCuts } from '../../../operations/change/left-cuts.ts';
+import { stopTogether } from '../../../operations/restart/stop-together.ts';
 import { finishInterruptedChange, setDataAside } from '../../../sites/data.ts';
 import { findLastDrill, holdsCopy } from '../../../sites/data/drill-copy.ts';
 import { listData } from '../../../sites/data/listing.ts';
@@ -52,10 +53,9 @@ export async function findLeftDrill(hosts: readonly SurveyedHost[], options: Run
       names.includes(host.name) ? { ...host, ...stopped, files: isKept ? host.files : observed(false) } : host,
     async clear(gate) {
       // The copy must not meet the network before its join settings have been checked without the cut.
-      const permit = { kind: 'confirmed-outage' } as const;
-      const passes = await gate.admit(copies.map(({ name, server }) => ({ name, service: server.service, permit })));
-      await settleAll(passes.map((pass) => pass.stop()));
-      await cut.endProcesses?.(copies.map(({ server }) => server));
+      const copied = copies.map(({ server }) => server);
+      await stopTogether(copied, gate, options.access);
+      await cut.endProcesses?.(copied);
       await settleAll((isKept ? [] : copies).map((host) => setCopyAside(host, `${drills.get(host)}-left`, gate)));
       await cut.lift(servers);
     },

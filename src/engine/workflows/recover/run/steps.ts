@@ -1,10 +1,10 @@
 import { provenCluster } from '../../../cluster/view.ts';
 import type { Gate, Pass, Permit, StartChecks } from '../../../operations/change/gate.ts';
-import { settleAll } from '../../../system/parallel.ts';
 import type { RunEvent, RunStep } from '../../../model/run-report.ts';
 import { timeStep } from '../../../system/time-step.ts';
 import { enableAtBoot } from '../../../operations/restart/autostart.ts';
 import type { StartOptions } from '../../../operations/restart/start-server.ts';
+import { admitTogether } from '../../../operations/restart/stop-together.ts';
 import type { RunJournal } from './journal.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
@@ -78,7 +78,7 @@ export class Steps {
   }
 
   /**
-   * Stops servers together, or none of them if the gate refuses one. A server that is not running is stopped too,
+   * Stops servers together, their leader last, or none of them if the gate refuses one. A server that is not running is stopped too,
    * because its supervisor may be about to start it.
    * @param permit By default, a server may serve a cluster only if the preview has shown that.
    */
@@ -90,10 +90,9 @@ export class Steps {
       const isUntouched = state !== null && !this.stopped.has(host);
       return { kind: 'confirmed-outage', ...(isUntouched && { seen: { server, access, state } }) };
     };
-    const passes = await this.gate.admit(
-      hosts.map((host) => ({ name: host.name, service: host.server.service, permit: permit ?? asPreviewed(host) })),
-    );
-    await settleAll(hosts.map((host, at) => this.stopWith(passes[at] as Pass, host)));
+    const stops = hosts.map((host) => ({ server: host.server, permit: permit ?? asPreviewed(host) }));
+    const stopAll = await admitTogether(stops, this.gate, access);
+    await stopAll((pass, at) => this.stopWith(pass, hosts[at] as SurveyedHost));
   }
 
   private stopWith(pass: Pass, host: SurveyedHost): Promise<void> {

@@ -13,6 +13,7 @@ import { examineUndo } from './examine-undo.ts';
 import type { Command } from '../../../model/command.ts';
 import { showList } from '../../../model/measure-words.ts';
 import { productNamed } from '../../../products/index.ts';
+import { admitTogether } from '../../../operations/restart/stop-together.ts';
 import { findDependents } from '../../../operations/restart/dependents.ts';
 import type { HostServer, ServerHints } from '../../../sites/servers/find-server.ts';
 import { refuseStops } from '../../../operations/observe/lost-files.ts';
@@ -181,9 +182,8 @@ async function putBack(
   if (within === undefined && hasMovedOn) await change.claim(() => access.open(pending), 'check');
   const permitFor = (server: HostServer): Permit =>
     refuseLoss === undefined ? { kind: 'confirmed-outage' } : { kind: 'idle', server, access };
-  const passes = await gate.admit(
-    pending.map((server) => ({ name: server.host.name, service: server.service, permit: permitFor(server) })),
-  );
+  const stops = pending.map((server) => ({ server, permit: permitFor(server) }));
+  const stopAll = await admitTogether(stops, gate, access);
   journal.note({ event: 'undoing', found });
   // The record of a later run stays, because that may have to be continued or undone.
   const isSuperseded = records.found.recovery?.replaces.includes(runIdOf(journal.recorded) ?? '') === true;
@@ -192,7 +192,7 @@ async function putBack(
   const enabled = journal.all('enabling', journal.recorded).map(({ host }) => host);
   await settleAll(servers.filter(({ host }) => enabled.includes(host.name)).map(disableAgain));
   // Old and new members must never meet, so all are stopped before any data goes back.
-  await settleAll(passes.map((pass) => pass.stop()));
+  await stopAll();
   const undone = await settleAll(
     rows.map(async ({ row, server }) => {
       const keptIn = row.isChanged ? await gate.overwrite(row.host, () => undoChanges(server, journal)) : [];
