@@ -24,11 +24,15 @@ export async function recoverRun(
 }
 
 /** Kills a `recover run` with `--case` as soon as its journal matches, or a check holds. */
-export async function killRun(bed: Bed, args: readonly string[], when: RegExp | (() => boolean)): Promise<void> {
+export async function killRun(
+  bed: Bed,
+  args: readonly string[],
+  when: RegExp | (() => Promise<boolean>),
+): Promise<void> {
   const journal = bed.laptopPath(`${args[args.indexOf('--case') + 1]}/run.ndjson`);
   const running = bed.spawnCli(['recover', 'run', ...bed.hostFlags(), ...args, '--json']);
-  const isDue = (): boolean => (when instanceof RegExp ? when.test(readOrEmpty(journal)) : when());
-  await waitFor('the moment of the kill', () => running.hasEnded || isDue(), 300_000, 5);
+  const isDue = async (): Promise<boolean> => (when instanceof RegExp ? when.test(readOrEmpty(journal)) : when());
+  await waitFor('the moment of the kill', () => running.hasEnded || isDue(), 300_000, when instanceof RegExp ? 5 : 50);
   assert.ok(!running.hasEnded, running.stdout);
   await running.kill();
 }

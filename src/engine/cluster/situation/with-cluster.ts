@@ -241,13 +241,19 @@ function isJoining(notes: Deliberation, host: HostFacts): boolean {
   return notes.historyOf(host).rejoin === 'joining' && !notes.discarded.has(host);
 }
 
+/** Hosts that have joined side by side may be all that is left of their cluster. The others then join through their leader. */
+function leadsJoiners(notes: Deliberation, host: HostFacts, { hosts }: ServingCluster): boolean {
+  const isLeader = hosts.includes(host) && host.state?.isLeader === true;
+  return isLeader && hosts.length > 1 && hosts.every((each) => isJoining(notes, each));
+}
+
 function judgeHost(
   notes: Deliberation,
   host: HostFacts,
   cluster: ServingCluster,
 ): 'keep' | 'start' | 'join' | 'rejoin' {
   if (notes.discarded.has(host)) return 'rejoin';
-  if (isJoining(notes, host)) return 'join';
+  if (isJoining(notes, host) && !leadsJoiners(notes, host, cluster)) return 'join';
   if (cluster.hosts.includes(host)) {
     const member = findMember(cluster.list, host);
     if (member?.movedTo !== undefined && !notes.facts.product.learnsNewAddresses) return 'rejoin';

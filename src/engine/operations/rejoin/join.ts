@@ -42,6 +42,10 @@ export interface JoinOptions extends StartOptions {
   readonly changeId: string;
   /** Called while the cluster refuses the new member, which it may do because another member is down. */
   readonly makeRoom?: (() => Promise<void>) | undefined;
+  /** The servers that have been let in, and wait to be started together with this one. */
+  readonly beside?: readonly HostServer[] | undefined;
+  /** Awaited before each start of the server, when its settings are in place. */
+  readonly beforeStart?: (() => Promise<void>) | undefined;
   /** Called once the server serves, and before this tool gives it a vote. */
   readonly onServing?: () => Promise<void>;
   /** The id and name of the new member, if they should not come from its settings. */
@@ -296,6 +300,7 @@ class Join {
   /** A service that reports a failed start is treated like a server that ends a moment later. */
   private async start(): Promise<void> {
     const { host, product, service } = this.server;
+    await this.options.beforeStart?.();
     this.options.progress?.(`starting ${product.title} on ${host.name}`);
     await this.options.gate.start(host.name, service, this.options).catch(async (failure: unknown) => {
       const error = await explainFailedStart(failure, this.server);

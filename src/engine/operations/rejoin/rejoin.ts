@@ -51,7 +51,8 @@ export class Rejoin {
   async unblock(): Promise<void> {
     await this.setAside();
     if (this.stage !== 'set-aside') return;
-    this.outcome.unblockedOn = await admitJoiner(this.joiner, this.options.members, this.options);
+    const { members, beside = [] } = this.options;
+    this.outcome.unblockedOn = await admitJoiner(this.joiner, [...members, ...beside], this.options);
     this.stage = 'unblocked';
   }
 

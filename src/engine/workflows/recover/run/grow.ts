@@ -30,6 +30,7 @@ import { NO_JOURNAL } from '../../../operations/members/step-journal.ts';
 import { evenOutBlocks } from './block-voters.ts';
 import { type Course, type HostCourse, hostsWith } from './course.ts';
 import { copyBeforeStart, listCopiedHosts, placeOn } from './given-up.ts';
+import { joinSideBySide, planTurns } from './join-turns.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -39,7 +40,7 @@ const SETTLE_MS = 60_000;
 const STALE_MS = 15_000;
 const FALLS_BEHIND_MS = 30_000;
 
-/** Brings every host of the course into the cluster, one at a time, and judges the cluster afterwards. */
+/** Brings every host of the course into the cluster, and judges the cluster afterwards. */
 export async function growCluster(steps: Steps, course: Course): Promise<Health> {
   const joiners = hostsWith(course, 'rejoin', 'join');
   const starters = hostsWith(course, 'start');
@@ -68,12 +69,25 @@ export async function growCluster(steps: Steps, course: Course): Promise<Health>
     await settleAll(joiners.map((host) => addHost(steps, host, members, { isStopped: true, isAlone: false })));
     return checkMembers(steps, [...members, ...joiners]);
   }
-  // A member that was half added keeps the cluster from taking another.
-  const inOrder = [...joiners].sort((a, b) => Number(isUnderWay(steps, b)) - Number(isUnderWay(steps, a)));
-  for (const host of inOrder) {
-    await addHost(steps, host, members, { isStopped: isRebuilt || strays.includes(host), isAlone: true });
-    members.push(host);
-    await restartClients(steps, [host]);
+  const joining = joiners.map((host) => {
+    const isStopped = isRebuilt || strays.includes(host);
+    const { joinsByItself } = host.server.product.membership;
+    const { changesSettings } = host.server.host.abilities;
+    const state = { isDown: isStopped || !host.isRunning, isUnderWay: isUnderWay(steps, host) };
+    return { host, isStopped, joinsByItself, changesSettings, ...state };
+  });
+  for (const turn of planTurns(joining)) {
+    await joinSideBySide(turn, ({ host, isStopped }, earlier, beforeStart) =>
+      addHost(steps, host, members, {
+        isStopped,
+        isAlone: true,
+        beforeStart,
+        beside: earlier.map((each) => each.host),
+      }),
+    );
+    const added = turn.map(({ host }) => host);
+    members.push(...added);
+    await restartClients(steps, added);
   }
   return checkMembers(steps, members, starters);
 }
@@ -121,10 +135,7 @@ async function startMembers(steps: Steps, { hosts, health }: Course): Promise<vo
   await settleAll([...first, ...starters.filter(({ startsLast }) => startsLast === true).map(start)]);
 }
 
-/**
- * Autopilot adds and promotes servers one at a time by itself, after watching each for 10 to 20 s. Pods spend that time
- * together. Hosts take turns, because a join may edit their settings for the members of that moment.
- */
+/** Pods have no settings to edit and no blocks to lift, so they need no turns. */
 function mayJoinBesideOthers({ server: { product, host } }: SurveyedHost): boolean {
   return product.membership.joinsByItself && host.orchestrator !== undefined;
 }
@@ -169,8 +180,11 @@ async function makeVoter(steps: Steps, host: SurveyedHost, members: readonly Sur
 interface Turn {
   /** Whether this run has stopped the server already. */
   readonly isStopped: boolean;
-  /** False if other hosts join a rebuilt cluster at the same time. It has no old members to remove. */
+  /** False if other pods are prepared at the same time for a rebuilt cluster. It has no old members to remove. */
   readonly isAlone: boolean;
+  /** The hosts that wait to be started together with this one. */
+  readonly beside?: readonly SurveyedHost[];
+  readonly beforeStart?: () => Promise<void>;
 }
 
 /** Begins the rejoin of a host, or continues the one in the journal, and records its steps. */
@@ -190,7 +204,8 @@ async function addHost(steps: Steps, host: SurveyedHost, members: readonly Surve
   const options = { ...steps.joinOptions, members: members.map(({ server }) => server), changeId, makeRoom, overrides };
   let bootNote: string | null = null;
   const onServing = async (): Promise<void> => void (bootNote = await steps.enableAtBoot(host));
-  const rejoin = new Rejoin(joiner, isSetAside ? 'set-aside' : 'stopped', { ...options, onServing });
+  const shared = { beforeStart: turn.beforeStart, beside: turn.beside?.map(({ server }) => server) };
+  const rejoin = new Rejoin(joiner, isSetAside ? 'set-aside' : 'stopped', { ...options, ...shared, onServing });
 
   if (!isSetAside) await setAside(steps, host, rejoin);
   await makeRoom();
