@@ -249,6 +249,7 @@ const SURVEYORS: Readonly<Record<string, number>> = {
   'engine/workflows/drill/staging/drill-hosts.ts': 1,
   'engine/operations/rejoin/forecast.ts': 1,
   'engine/operations/rejoin/join.ts': 5,
+  'engine/operations/rejoin/stalled-learner.ts': 1,
   'engine/operations/restart/start-server.ts': 2,
   // It only chooses which server is stopped last, and works without any answer.
   'engine/operations/restart/stop-together.ts': 1,

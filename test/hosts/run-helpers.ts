@@ -23,18 +23,20 @@ export async function recoverRun(
   return { ...envelope, code, said: `${stderr}\n${stdout}` };
 }
 
-/** Kills a `recover run` with `--case` as soon as its journal matches, or a check holds. */
+/** Kills a `recover run` with `--case` as soon as its journal matches, or a check holds. Returns false if it has succeeded before. */
 export async function killRun(
   bed: Bed,
   args: readonly string[],
   when: RegExp | (() => Promise<boolean>),
-): Promise<void> {
+): Promise<boolean> {
   const journal = bed.laptopPath(`${args[args.indexOf('--case') + 1]}/run.ndjson`);
   const running = bed.spawnCli(['recover', 'run', ...bed.hostFlags(), ...args, '--json']);
   const isDue = async (): Promise<boolean> => (when instanceof RegExp ? when.test(readOrEmpty(journal)) : when());
   await waitFor('the moment of the kill', () => running.hasEnded || isDue(), 300_000, when instanceof RegExp ? 5 : 50);
-  assert.ok(!running.hasEnded, running.stdout);
-  await running.kill();
+  const { hasEnded } = running;
+  if (hasEnded) assert.equal((await running.ended).code, 0, running.stdout);
+  else await running.kill();
+  return !hasEnded;
 }
 
 /** Attests that the old voters which do not answer are off. */

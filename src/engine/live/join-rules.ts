@@ -109,6 +109,13 @@ export interface JoinRules {
   draftSettings(server: InstalledServer, change: 'first' | 'join', issuing: Issuing): Promise<DraftedSettings>;
   /** The room that an empty server reserves for its log when it starts. Absent if it reserves none. */
   readonly firstLogBytes?: number;
+  /**
+   * Set if a learner that gets a snapshot serves sooner when it is restarted. Returns the size of that snapshot once the
+   * files show that it is in place, so that the server may end at any moment. Returns null before that.
+   */
+  readonly measureAppliedSnapshot?: (
+    files: readonly { readonly path: string; readonly bytes: number }[],
+  ) => number | null;
   /** Creates the data directory after the settings were changed. Null if the server does that itself. */
   readonly initialise: ((server: InstalledServer, cluster: JoinedCluster) => Promise<void>) | null;
   /**

@@ -37,7 +37,8 @@ for (const product of ['etcd', 'vault'] as const)
       assert.deepEqual([stops.length, stops.at(-1)?.host], [3, leader]);
 
       const line = await rewind('killed');
-      await killRun(bed(), line, /"event":"step-ended","step":"stop"/);
+      const isKilled = await killRun(bed(), line, /"event":"step-ended","step":"stop"/);
+      assert.ok(isKilled);
       await assertFullStrength(bed(), await recoverRun(bed(), line), keys);
     });
   });

@@ -38,16 +38,18 @@ for (const product of ['consul', 'nomad', 'vault'] as const)
 
     it('are finished after a kill while one waits for the settings of the other', async () => {
       const line = await loseMajority();
-      await killRun(bed(), line, /"step":"join"[^]*"step":"join"/);
+      const isKilled = await killRun(bed(), line, /"step":"join"[^]*"step":"join"/);
+      assert.ok(isKilled);
       await assertFullStrength(bed(), await recoverRun(bed(), line), keys);
     });
 
     it('are finished after a kill when both have just been started', async () => {
       const line = await loseMajority();
-      await killRun(bed(), line, async () => {
+      const isKilled = await killRun(bed(), line, async () => {
         const asked = [1, 2].map((n) => bed().root(n, `systemctl show -p MainPID --value ${product}`));
         return (await Promise.all(asked)).every((pid) => Number(pid) > 0);
       });
+      assert.ok(isKilled);
       await assertFullStrength(bed(), await recoverRun(bed(), line), keys);
     });
   });

@@ -8,6 +8,7 @@ import { findInterruptedSetAside, finishInterruptedChange, installData, setDataA
 import { listData } from '../../sites/data/listing.ts';
 import { HostError } from '../../sites/host.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
+import type { Connection } from '../../live/connection.ts';
 import { isTransient, SEE_MEMBERS, unlessUnreachable } from '../../live/failures.ts';
 import type { ConfiguredIdentity, Issuing, JoinedCluster, JoinRules, NewSettings } from '../../live/join-rules.ts';
 import { type LiveMember, type MemberList, memberOf, toleranceOf } from '../../live/member-list.ts';
@@ -34,6 +35,7 @@ import { withConnection } from '../../live/with-connection.ts';
 import { configuredIdentity } from '../observe/probes.ts';
 import { retryChange } from '../../live/retry-change.ts';
 import { voteWatch } from '../members/futile-waits.ts';
+import { ANSWER_MS, isStalled } from './stalled-learner.ts';
 
 export interface JoinOptions extends StartOptions {
   /** The servers that are healthy members now. */
@@ -86,10 +88,14 @@ export async function prepareFirstMember(
 }
 
 /** Stops the server on the host of a new member, unless it is a voter by now that the majority needs. */
-export async function stopJoiner(server: HostServer, { access, members, gate }: JoinOptions): Promise<void> {
+export async function stopJoiner(
+  server: HostServer,
+  { access, members, gate }: JoinOptions,
+  patience?: Pick<Connection, 'memberMs'>,
+): Promise<void> {
   const identity = await configuredIdentity(server);
   const memberIn = (list: MemberList) => provenMember(list.members, { identity });
-  await withConnection(access.open(members), (cluster) =>
+  await withConnection(access.open(members, patience), (cluster) =>
     gate.stop({ name: server.host.name, service: server.service, permit: { kind: 'spare', cluster, memberIn } }),
   );
 }
@@ -221,7 +227,7 @@ class Join {
     await rules.initialise?.(installed, cluster);
     if (!joinsByItself && !startsBeforeAdd) await this.add(member, exceptFirst(options.makeRoom));
     if (this.needsFirstData) await this.installFirstData();
-    await this.start();
+    await this.startEmpty();
     if (!joinsByItself && startsBeforeAdd) await this.add(member, watchProcess(server));
     return this.finish();
   }
@@ -295,6 +301,20 @@ class Join {
   private async add(member: NewMember, checkProcess?: () => Promise<void>): Promise<void> {
     this.options.progress?.(`adding ${member.name}`);
     await this.change({ kind: 'add-learner', ...member }, (await this.list()).clusterId, checkProcess);
+  }
+
+  /** Restarts a learner that has stalled on its snapshot. Only a systemd unit is known to be quick enough for that. */
+  private async startEmpty(): Promise<void> {
+    const { server, options } = this;
+    const { measureAppliedSnapshot } = this.rules;
+    if (measureAppliedSnapshot === undefined || server.service.kind !== 'systemd') return this.start();
+    // Before 3.4, etcd adds a new member as a voter.
+    const isLearner = this.findOwn(await this.list()).some(({ role }) => role === 'learner');
+    await this.start();
+    if (!isLearner || !(await isStalled(server, measureAppliedSnapshot, options.access))) return;
+    options.progress?.(`restarting ${server.product.title} on ${server.host.name}, which has received its snapshot`);
+    await stopJoiner(server, options, { memberMs: ANSWER_MS });
+    await this.start();
   }
 
   /** A service that reports a failed start is treated like a server that ends a moment later. */

@@ -33,6 +33,13 @@ export const joinRules: JoinRules = {
     return { changes: joinSettings(server, { members }).changes, standIns: ['initial-cluster'] };
   },
   firstLogBytes: 64_000_000,
+  // etcd receives the database as a temporary file, names it `.snap.db`, writes the `.snap`, and renames the database last.
+  measureAppliedSnapshot(files) {
+    const isInPlace =
+      files.some((file) => /^member\/snap\/[\da-f-]+\.snap$/.test(file.path)) &&
+      !files.some((file) => /^member\/snap\/(?:tmp|.*\.snap\.db$)/.test(file.path));
+    return isInPlace ? (files.find((file) => file.path === 'member/snap/db')?.bytes ?? null) : null;
+  },
   initialise: null,
   // With a log, etcd ignores its initial-cluster settings. It answers the leader at the address in the leader's request.
   async writeFirstData(directory, ids) {
