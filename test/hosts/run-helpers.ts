@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import type { RunReport } from '../../src/engine/model/run-report.ts';
-import type { Bed } from './bed/bed.ts';
+import { type Bed, waitFor } from './bed/bed.ts';
+import { readOrEmpty } from './bed/processes.ts';
 
 export interface RunResult {
   readonly code: number | null;
@@ -20,6 +21,22 @@ export async function recoverRun(
   const { code, stdout, stderr } = await bed.cli(['recover', 'run', ...bed.hostFlags(hosts), ...args, '--json']);
   const envelope = JSON.parse(stdout) as Pick<RunResult, 'data' | 'error' | 'next'>;
   return { ...envelope, code, said: `${stderr}\n${stdout}` };
+}
+
+/** Kills a `recover run` with `--case` as soon as its journal matches, or a check holds. Returns false if it has succeeded before. */
+export async function killRun(
+  bed: Bed,
+  args: readonly string[],
+  when: RegExp | (() => Promise<boolean>),
+): Promise<boolean> {
+  const journal = bed.laptopPath(`${args[args.indexOf('--case') + 1]}/run.ndjson`);
+  const running = bed.spawnCli(['recover', 'run', ...bed.hostFlags(), ...args, '--json']);
+  const isDue = async (): Promise<boolean> => (when instanceof RegExp ? when.test(readOrEmpty(journal)) : when());
+  await waitFor('the moment of the kill', () => running.hasEnded || isDue(), 300_000, when instanceof RegExp ? 5 : 50);
+  const { hasEnded } = running;
+  if (hasEnded) assert.equal((await running.ended).code, 0, running.stdout);
+  else await running.kill();
+  return !hasEnded;
 }
 
 /** Attests that the old voters which do not answer are off. */

@@ -8,6 +8,7 @@ import { findInterruptedSetAside, finishInterruptedChange, installData, setDataA
 import { listData } from '../../sites/data/listing.ts';
 import { HostError } from '../../sites/host.ts';
 import type { LiveCluster } from '../../live/cluster.ts';
+import type { Connection } from '../../live/connection.ts';
 import { isTransient, SEE_MEMBERS, unlessUnreachable } from '../../live/failures.ts';
 import type { ConfiguredIdentity, Issuing, JoinedCluster, JoinRules, NewSettings } from '../../live/join-rules.ts';
 import { type LiveMember, type MemberList, memberOf, toleranceOf } from '../../live/member-list.ts';
@@ -34,6 +35,7 @@ import { withConnection } from '../../live/with-connection.ts';
 import { configuredIdentity } from '../observe/probes.ts';
 import { retryChange } from '../../live/retry-change.ts';
 import { voteWatch } from '../members/futile-waits.ts';
+import { ANSWER_MS, isStalled } from './stalled-learner.ts';
 
 export interface JoinOptions extends StartOptions {
   /** The servers that are healthy members now. */
@@ -42,6 +44,10 @@ export interface JoinOptions extends StartOptions {
   readonly changeId: string;
   /** Called while the cluster refuses the new member, which it may do because another member is down. */
   readonly makeRoom?: (() => Promise<void>) | undefined;
+  /** The servers that have been let in, and wait to be started together with this one. */
+  readonly beside?: readonly HostServer[] | undefined;
+  /** Awaited before each start of the server, when its settings are in place. */
+  readonly beforeStart?: (() => Promise<void>) | undefined;
   /** Called once the server serves, and before this tool gives it a vote. */
   readonly onServing?: () => Promise<void>;
   /** The id and name of the new member, if they should not come from its settings. */
@@ -82,10 +88,14 @@ export async function prepareFirstMember(
 }
 
 /** Stops the server on the host of a new member, unless it is a voter by now that the majority needs. */
-export async function stopJoiner(server: HostServer, { access, members, gate }: JoinOptions): Promise<void> {
+export async function stopJoiner(
+  server: HostServer,
+  { access, members, gate }: JoinOptions,
+  patience?: Pick<Connection, 'memberMs'>,
+): Promise<void> {
   const identity = await configuredIdentity(server);
   const memberIn = (list: MemberList) => provenMember(list.members, { identity });
-  await withConnection(access.open(members), (cluster) =>
+  await withConnection(access.open(members, patience), (cluster) =>
     gate.stop({ name: server.host.name, service: server.service, permit: { kind: 'spare', cluster, memberIn } }),
   );
 }
@@ -217,7 +227,7 @@ class Join {
     await rules.initialise?.(installed, cluster);
     if (!joinsByItself && !startsBeforeAdd) await this.add(member, exceptFirst(options.makeRoom));
     if (this.needsFirstData) await this.installFirstData();
-    await this.start();
+    await this.startEmpty();
     if (!joinsByItself && startsBeforeAdd) await this.add(member, watchProcess(server));
     return this.finish();
   }
@@ -293,9 +303,24 @@ class Join {
     await this.change({ kind: 'add-learner', ...member }, (await this.list()).clusterId, checkProcess);
   }
 
+  /** Restarts a learner that has stalled on its snapshot. Only a systemd unit is known to be quick enough for that. */
+  private async startEmpty(): Promise<void> {
+    const { server, options } = this;
+    const { measureAppliedSnapshot } = this.rules;
+    if (measureAppliedSnapshot === undefined || server.service.kind !== 'systemd') return this.start();
+    // Before 3.4, etcd adds a new member as a voter.
+    const isLearner = this.findOwn(await this.list()).some(({ role }) => role === 'learner');
+    await this.start();
+    if (!isLearner || !(await isStalled(server, measureAppliedSnapshot, options.access))) return;
+    options.progress?.(`restarting ${server.product.title} on ${server.host.name}, which has received its snapshot`);
+    await stopJoiner(server, options, { memberMs: ANSWER_MS });
+    await this.start();
+  }
+
   /** A service that reports a failed start is treated like a server that ends a moment later. */
   private async start(): Promise<void> {
     const { host, product, service } = this.server;
+    await this.options.beforeStart?.();
     this.options.progress?.(`starting ${product.title} on ${host.name}`);
     await this.options.gate.start(host.name, service, this.options).catch(async (failure: unknown) => {
       const error = await explainFailedStart(failure, this.server);
