@@ -49,7 +49,7 @@ export const PLANTED_FAULTS: Readonly<Record<string, readonly Edit[]>> = {
   'a rewound cluster that has overtaken the backups continues them': [
     edit('history/admission.ts', 'recorded.some(({ leavesEntries }) => leavesEntries)', 'false'),
   ],
-  "the shipper's clock is taken for a fact": [edit('checked-clock.ts', 'this.servers === null', 'true')],
+  "the shipper's clock is taken for a fact": [edit('checked-clock.ts', 'widest === undefined', 'true')],
   'the doubt about a clock is not stored with the log': [
     edit('shipping/shipper.ts', '{ from: first, aheadMs }', '{ from: first, aheadMs: 0 }'),
   ],
