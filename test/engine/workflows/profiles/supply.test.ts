@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { placeholder } from '../../../../src/engine/model/command.ts';
+import { shellQuote } from '../../../../src/engine/model/shell-quote.ts';
 import { changeEndpoints, describeList, withHost } from '../../../../src/engine/workflows/profiles/places.ts';
 import { configFile, readProfile, readProfiles } from '../../../../src/engine/workflows/profiles/profile.ts';
 import { shorten } from '../../../../src/engine/workflows/profiles/shorten.ts';
@@ -193,7 +194,7 @@ describe('a file of profiles', () => {
     assert.deepEqual(await readProfile('a', env), {
       repo: `${home}/backups`,
       identity: '/home/sre/key',
-      check: [`${home}/works.sh -v`, 'ls ./x'],
+      check: [`${shellQuote(home)}/works.sh -v`, 'ls ./x'],
       keep: 3,
     });
     assert.equal((await readProfile('b', env)).repo, 's3://b/c');
