@@ -1,5 +1,6 @@
 // Counts the steps that a job takes: how often V8 enters a function or a block, and how many items `includes` and
-// `indexOf` pass. Unlike a time, that is the same on every run. It needs a process of its own.
+// `indexOf` pass. Unlike a time, that is the same on every run. It needs a process of its own with
+// --jitless, because compiled code does not count all its calls.
 import { Session } from 'node:inspector/promises';
 import { buildCatalog } from '../../src/engine/workflows/repository/history/model.ts';
 import { planPrune } from '../../src/engine/workflows/repository/history/retention.ts';

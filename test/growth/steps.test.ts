@@ -8,7 +8,8 @@ describe('growth', () => {
     using bundle = await bundleWithEdits(['test/growth/count-steps.ts'], []);
     const script = `const { countSteps } = await import(${JSON.stringify(pathToFileURL(bundle.file).href)});
       console.log(JSON.stringify(await countSteps([40, 400])));`;
-    const printed = execFileSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8' });
+    const flags = ['--jitless', '--input-type=module'];
+    const printed = execFileSync(process.execPath, [...flags, '-e', script], { encoding: 'utf8' });
     const counts = Object.entries<[number, number]>(JSON.parse(printed));
     assert.equal(counts.length, 9);
     // A sort or a binary search adds a little. Below 5, the count would not be that of the work.
