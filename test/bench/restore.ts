@@ -11,7 +11,7 @@ import { writeEtcdSnapshot } from './inputs.ts';
 import * as inputs from './restore-inputs.ts';
 
 const MAX_MB = 400;
-const TARGET_RATIO = 1.5;
+const TARGET_RATIO = 1.2;
 
 const { values } = parseArgs({
   options: {
