@@ -147,7 +147,7 @@ export function describeRewind(product: Product): void {
         };
         await bed.client(['mkdir', 'first']);
         const begun = (await type(rewind, 0, 'first')).next[0]!;
-        await killAfter(begun, 'first', /"step-ended","step":"stop"/);
+        await killAfter(begun, 'first', /(?:"step-ended","step":"stop"[^]*){3}/);
         const doctor = await type(`raft-inspector doctor ${bed.hostFlags().join(' ')}`, 6);
         assert.match(doctor.said, /The same command continues it/);
 
