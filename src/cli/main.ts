@@ -7,7 +7,7 @@ import { manner } from './frame/output-options.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './frame/output.ts';
 import { withoutSecrets } from './frame/hide-secrets.ts';
 import { noteCommandLine } from './frame/typed-command.ts';
-import { nameFailedWrites } from '../engine/system/full-disk.ts';
+import { nameFailedWrites } from '../engine/system/failed-writes.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */
 export interface BundledCommands {

@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { toFailure } from '../../src/cli/frame/failure.ts';
-import { nameFailedWrites } from '../../src/engine/system/full-disk.ts';
+import { nameFailedWrites } from '../../src/engine/system/failed-writes.ts';
 import { saveStream } from '../../src/engine/operations/snapshot/save.ts';
 import { writeOnHost } from '../../src/engine/sites/paths/remote-files.ts';
 import { ensureBuilt, ROOT, runJson } from '../helpers/cli.ts';

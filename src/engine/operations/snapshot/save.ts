@@ -10,7 +10,7 @@ import { type Finding, finding } from '../../model/finding.ts';
 import { showSize } from '../../model/measure-words.ts';
 import type { Progress } from '../../model/reading.ts';
 import type { SnapshotFileReport } from '../../model/snapshot-file.ts';
-import { withWrittenFile } from '../../system/full-disk.ts';
+import { withWrittenFile } from '../../system/failed-writes.ts';
 import { Room } from '../../system/room.ts';
 import { verifySnapshotPath } from './index.ts';
 import { type ReceiveLimits, receiveSnapshot, SILENCE_MS } from './receive.ts';
