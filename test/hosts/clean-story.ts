@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import type { RunReport } from '../../src/engine/model/run-report.ts';
 import { pause } from '../helpers/pause.ts';
+import { ROOT } from '../helpers/cli.ts';
 import { type Bed, LAPTOP, waitFor } from './bed/bed.ts';
 import { HostOperator, NEXT_RELEASE } from './command-cases.ts';
 import { assertPassed, envelopeOf, previewDrill } from './drill-on-bed.ts';
@@ -72,5 +73,6 @@ export async function listFiles(bed: Bed, n: number): Promise<string[]> {
   const places = n === LAPTOP ? '/home /tmp /var/tmp' : '/etc /home /root /opt /tmp /var /var/lib/etcd';
   // Node keeps that cache itself.
   const { stdout } = await bed.tryRoot(n, `find ${places} -xdev ! -type d ! -path '*/node-compile-cache/*'`);
-  return [...new Set(stdout.split('\n').filter(Boolean))].toSorted();
+  // The machines share the checkout, which may be below /tmp or /home.
+  return [...new Set(stdout.split('\n').filter((file) => file !== '' && !file.startsWith(`${ROOT}/`)))].toSorted();
 }
