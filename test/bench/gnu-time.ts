@@ -26,8 +26,8 @@ export function parseMeasured(stderr: string): Measured {
   return { seconds, cpuSeconds: user + system, megabytes: (kib * 1024) / 1e6 };
 }
 
-/** The fastest of the runs, with the highest memory of any. */
-export function pickFastest(runs: readonly Measured[]): Measured {
-  const fastest = runs.reduce((best, run) => (run.seconds < best.seconds ? run : best));
-  return { ...fastest, megabytes: Math.max(...runs.map(({ megabytes }) => megabytes)) };
+/** The run with the median time, or the slower of the middle two, with the highest memory of any. */
+export function pickMedian(runs: readonly Measured[]): Measured {
+  const middle = runs.toSorted((a, b) => a.seconds - b.seconds)[runs.length >> 1]!;
+  return { ...middle, megabytes: Math.max(...runs.map(({ megabytes }) => megabytes)) };
 }

@@ -6,7 +6,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
-import { type Measured, measureOnce, pickFastest } from './gnu-time.ts';
+import { type Measured, measureOnce, pickMedian } from './gnu-time.ts';
 import { writeEtcdSnapshot } from './inputs.ts';
 import * as inputs from './restore-inputs.ts';
 
@@ -33,7 +33,7 @@ function measure(words: readonly string[]): Measured {
     fs.rmSync(into, { recursive: true });
     return run;
   });
-  return pickFastest(runs);
+  return pickMedian(runs);
 }
 
 function print(name: string, file: string, own: Measured, reference: Measured): void {

@@ -11,7 +11,7 @@ import { BUILT_PROGRAM } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { inOwnNetwork } from '../helpers/without-network.ts';
 import { findNewPages, PAGE_BYTES, readUsed, walkTree } from '../salvage/bolt-pages.ts';
-import { type Measured, measureOnce, pickFastest } from './gnu-time.ts';
+import { type Measured, measureOnce, pickMedian } from './gnu-time.ts';
 import { writeEtcd, writeVault } from './salvage-inputs.ts';
 
 const MAX_MB = 400;
@@ -42,7 +42,7 @@ function measure(work: () => Measured): Measured {
     for (const file of [into, planFile]) fs.rmSync(file, { recursive: true, force: true });
     return measured;
   });
-  return pickFastest(runs);
+  return pickMedian(runs);
 }
 
 function salvage(data: string, expected: Salvage['result']): Measured {

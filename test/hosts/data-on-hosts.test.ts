@@ -29,7 +29,7 @@ describe('recover run with the data on the hosts', function () {
     assert.match(fs.readFileSync(bed.laptopPath(`${result.data.caseDir}/report.html`), 'utf8'), /etcd-3/);
     assert.match(result.data.events.at(-1)?.detail ?? '', /^the stored values agree with entries 1 to \d+ of the log$/);
     const rehearsal = result.data.events.find(({ step }) => step === 'rehearse');
-    assert.deepEqual([rehearsal?.status, rehearsal?.host], ['done', 'etcd-3'], result.said);
+    assert.deepEqual([rehearsal?.status, rehearsal?.host], ['skipped', null], result.said);
     await bed.waitHealthy();
     for (const n of bed.members) assert.equal(await digestOfKeys(bed, n), keys);
     await assertNotOnLaptop(bed, SECRET);

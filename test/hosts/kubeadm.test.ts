@@ -33,8 +33,6 @@ describe('recover run on a kubeadm control plane', function () {
     const result = await previewAndExecute(bed, 'recover');
     await assertControlPlaneWorks(bed, result, ['kept']);
     assert.deepEqual([result.data.source, await bed.readAll(1)], ['cp-3', {}]);
-    const rehearsal = result.data.events.findLast(({ step }) => step === 'rehearse');
-    assert.deepEqual([rehearsal?.status, rehearsal?.host], ['done', 'cp-3'], result.said);
     assert.ok((await revisionOf(bed, 1)) > 1_000_000_000);
     assert.deepEqual(restartedHosts(result), ['cp-1', 'cp-2', 'cp-3']);
     assert.deepEqual(

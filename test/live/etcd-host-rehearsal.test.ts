@@ -37,7 +37,7 @@ describe('a rehearsal of etcd on a stand-in for its host', function () {
     assert.equal(await whyNotOnHost(server, listing), null);
     assert.match((await whyNotOnHost({ ...server, program: null }, listing)) ?? '', /program was not found/);
     const staged = await stageResult(plan, listing, built, options);
-    const report = await rehearseOnHost(plan, server, listing, staged, isRecovered ? 60_000 : 3000);
+    const report = await rehearseOnHost(plan, server, listing, staged.files, isRecovered ? 60_000 : 3000);
     await staged.discard();
     assert.deepEqual(readFiles(data.dataDir), before);
     assert.deepEqual(fs.readdirSync(data.dataDir), ['.raft-inspector', 'member']);

@@ -93,13 +93,24 @@ const actions = {
   async watch(survivor, ...endpoints) {
     console.error('watching');
     const key = base64('probe');
-    const firstWriteAt = await firstSuccess(() => call(survivor, 'kv/put', { key }, 1000));
+    const writes = [];
+    const write = () => {
+      const done = call(survivor, 'kv/put', { key }, 1000).then(Date.now, () => null);
+      writes.push(done);
+      return done;
+    };
+    const firstWriteAt = await firstSuccess(write);
+    const writer = setInterval(write, 50);
     const fullStrengthAt = await firstSuccess(async () => {
       const { members } = await call(survivor, 'cluster/member/list', {}, 1000);
       if (members.filter(({ isLearner, name }) => name && !isLearner).length !== endpoints.length) return false;
       return Promise.all(endpoints.map((endpoint) => call(endpoint, 'kv/range', { key }, 1000)));
     });
-    return { firstWriteAt, fullStrengthAt };
+    clearInterval(writer);
+    const times = await Promise.all([...writes, write()]);
+    // The first success of a write that was sent after the last one that failed.
+    const steadyAt = Math.min(...times.slice(times.lastIndexOf(null) + 1), Date.now());
+    return { firstWriteAt, steadyAt, fullStrengthAt };
   },
 };
 

@@ -1,6 +1,6 @@
 // `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
 // Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--round-trip-ms 80] [--rounds 3] [--steps]
-//   [--kubernetes] [--only doctor,survey,script,on-hosts,full-copy,unrehearsed]
+//   [--kubernetes] [--only doctor,survey,script,on-hosts,full-copy]
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -16,7 +16,7 @@ import { installTool } from '../../hosts/bed/system.ts';
 const LOST = [1, 2];
 const SURVIVOR = 3;
 const CLIENT = 4;
-const PARTS = ['doctor', 'survey', 'script', 'on-hosts', 'full-copy', 'unrehearsed'];
+const PARTS = ['doctor', 'survey', 'script', 'on-hosts', 'full-copy'];
 
 const { values: options } = parseArgs({
   options: {
@@ -65,14 +65,12 @@ const WAYS: Record<string, (bed: Bed, clusterId: string) => Running> = {
   },
   'recover run': (bed, clusterId) => recoverRun(bed, clusterId, '--data-on-hosts'),
   'with --no-data-on-hosts': (bed, clusterId) => recoverRun(bed, clusterId, '--no-data-on-hosts'),
-  'with --skip-rehearsal': (bed, clusterId) => recoverRun(bed, clusterId, '--skip-rehearsal'),
 };
 
 const PART_OF: Record<string, string> = {
   script: 'script',
   'recover run': 'on-hosts',
   'with --no-data-on-hosts': 'full-copy',
-  'with --skip-rehearsal': 'unrehearsed',
 };
 
 function say(text: string): void {
@@ -180,13 +178,14 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
   const output = outputOf(way, result);
 
   await bed.waitHealthy();
-  const seen = await answerOf<{ firstWriteAt: number; fullStrengthAt: number }>(watcher);
+  const seen = await answerOf<{ firstWriteAt: number; steadyAt: number; fullStrengthAt: number }>(watcher);
   assert.deepEqual(await answerOf(startClient(bed, 'count')), [keys, keys, keys]);
   if (options.steps && way === 'script') showScriptSteps(output, began);
   else if (options.steps) showSteps(way, (JSON.parse(output) as { data: RunReport }).data, began);
   const until = (time: number) => samples.findLast(({ at }) => at <= time)!;
   return {
     'first write, s': (seen.firstWriteAt - began) / 1000,
+    'writes stop failing, s': (seen.steadyAt - began) / 1000,
     'full strength, s': (seen.fullStrengthAt - began) / 1000,
     'end of the command, s': (ended - began) / 1000,
     'peak memory of the laptop, MB': peak.tool,

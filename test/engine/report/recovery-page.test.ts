@@ -34,7 +34,7 @@ describe('report: the page of a recovery', () => {
     assert.deepEqual(report.statement, [
       'n2 and n3 were lost permanently, which stopped the cluster.',
       'The data on n1 was backed up. The member on n1 was made a cluster of one.',
-      'Before the change, a real server started on a recovered copy of the data. ' +
+      'A real server started on a recovered copy of the data. ' +
         'The recovered member passed 1 of 2 checks; 1 could not be made. At the end, 1 of 3 voters was healthy.',
       'These checks could not be made: state hash. No restore from a backup was tried. ' +
         'No member was crashed or restarted as a test. Application owners still have to check their own data.',
@@ -246,7 +246,7 @@ describe('report: the page of a recovery', () => {
       'n2 and n3 were lost permanently, which stopped the cluster.',
       'The data on n1 was backed up. The member on n1 was made a cluster of one. ' +
         'Then the recovery was undone, which put the earlier data and settings back.',
-      'Before the change, a real server started on a recovered copy of the data.',
+      'A real server started on a recovered copy of the data.',
       'These checks could not be made: state hash. ' +
         'No restore from a backup was tried. No member was crashed or restarted as a test. ' +
         'Application owners still have to check their own data.',

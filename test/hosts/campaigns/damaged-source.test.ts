@@ -79,7 +79,7 @@ describe('recover run from a source of etcd with damage that only its log shows'
     await assertNotOnLaptop(bed, SECRET);
   });
 
-  it('meets a broken page in the rehearsal, takes a start on it back, and recovers from all of the data with the printed command', async () => {
+  it('takes a start on a broken page back, also without a rehearsal, and recovers from all of the data with the printed command', async () => {
     const bed = theBed();
     await bed.put('secret', SECRET, 3);
     await bed.put('/registry/shop/limit', 'LIMIT=1000', 3);
@@ -90,9 +90,12 @@ describe('recover run from a source of etcd with damage that only its log shows'
     await limitLink(bed, '20');
     const before = await digestsOfFiles(bed, 3);
     const rehearsed = await previewAndExecute(bed, 'recover');
-    assert.match(rehearsed.error?.message ?? '', /the rehearsal on etcd-3 failed: .*panic/, rehearsed.said);
+    assert.match(rehearsed.error?.message ?? '', /panic/, rehearsed.said);
+    assert.deepEqual(
+      rehearsed.data.events.slice(-4).map(({ step, status }) => `${step} ${status}`),
+      ['start failed', 'stop done', 'rehearse failed', 'take-back done'],
+    );
     assert.equal(await digestsOfFiles(bed, 3), before);
-    assert.equal(await bed.root(3, 'find /var/lib/etcd -path "*.raft-inspector*" -type f'), '');
     assert.doesNotMatch((await recoverRun(bed)).said, /were not read/);
 
     // Without the records of that run, the next one reads only parts again.

@@ -55,7 +55,7 @@ describe('recover run with the data on the hosts of etcd', function () {
     }
   });
 
-  it('says in the preview that the disk is too small for the result, or for the rehearsal', async () => {
+  it('says in the preview that the disk is too small for the result, and needs no room for a second copy', async () => {
     const bed = theBed();
     const leave = (megabytes: number) =>
       bed.root(
@@ -69,13 +69,8 @@ describe('recover run with the data on the hosts of etcd', function () {
       assert.match(full.error?.message ?? '', /etcd-3 has .* free in \/var\/lib\/etcd and needs/);
     }
     assert.equal(await bed.root(3, 'systemctl show -p MainPID etcd'), pid);
-    // This is enough only because the server removes its spare log segment when it stops.
-    await leave(230);
-    assert.doesNotMatch((await recoverRun(bed)).said, /The rehearsal will be skipped/);
     await leave(150);
-    assert.match((await recoverRun(bed)).said, /The rehearsal will be skipped: etcd-3 has .* free/);
     const result = await previewAndExecute(bed, 'recover');
-    assert.equal(result.data.events.findLast(({ step }) => step === 'rehearse')?.status, 'skipped');
     await assertRecovered(result);
     await leave(2000);
   });

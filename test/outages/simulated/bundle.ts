@@ -68,7 +68,7 @@ const STAND_INS: Readonly<Record<string, Readonly<Record<string, readonly string
     'cluster/pick/salvage.ts': ['searchSalvage'],
     'workflows/recover/run/ranking.ts': ['planRecovery'],
     'workflows/recover/run/forecast-rebuild.ts': ['forecastRebuild'],
-    'workflows/recover/run/rehearsal.ts': ['rehearseRecovery'],
+    'workflows/recover/run/rehearsal.ts': ['rehearseRecovery', 'servesOnCopy'],
     'workflows/recover/report/page.ts': ['writeRunReport'],
     'operations/install/case/keep-evidence.ts': ['keepEvidence'],
     'operations/install/plan/plan-file.ts': ['planText', 'parsePlan'],

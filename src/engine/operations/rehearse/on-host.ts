@@ -52,6 +52,11 @@ function dataBytes({ files }: Listing): number {
   return files.reduce((sum, file) => sum + (isSpareFile(file.path) ? 0 : file.allocatedBytes), 0);
 }
 
+/** Whether the product and the platform allow it. The host itself may still lack something. */
+export function canRehearseOnHost({ host, product }: Server): boolean {
+  return product.server?.onHost !== undefined && host.abilities.isolatesServers;
+}
+
 /**
  * Why a recovery cannot be rehearsed on the host of a server; null if it can. It changes nothing.
  * @param listing The data before the result has been staged.
@@ -134,17 +139,17 @@ export async function startOnCopy(
   return { verdict, software };
 }
 
-/** Rehearses the staged result of a recovery. The member's files and the result are only read. */
+/** Rehearses the result of a recovery, whose files are on the host and are only read. */
 export async function rehearseOnHost(
   plan: RecoveryPlan,
   server: Server,
   listing: Listing,
-  staged: StagedChange,
+  files: StagedChange['files'],
   startMs?: number,
 ): Promise<RehearsalReport> {
   const { host } = server;
   const startedAt = performance.now();
-  const { verdict, software } = await startOnCopy(server, listing, staged.files, startMs);
+  const { verdict, software } = await startOnCopy(server, listing, files, startMs);
   const durationMs = Math.round(performance.now() - startedAt);
   if (software === null)
     return rehearsalReport(plan, verdict, { software, isolation: null, phases: [], checks: [], durationMs });

@@ -117,5 +117,6 @@ export const verifyInCase: typeof verifying.verifyInCase = async (_case, _plan, 
 export const searchSalvage = async () => ({ best: null, hopeless: [] });
 export const forecastRebuild = async () => CLEAR_FORECAST;
 export const rehearseRecovery = async () => ({});
+export const servesOnCopy = async () => false;
 export const keepEvidence = (): void => {};
 export const writeRunReport = async (): Promise<string> => '';

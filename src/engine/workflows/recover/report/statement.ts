@@ -170,7 +170,7 @@ function hasRehearsed(run: RunReport, files: PlanFiles | null): boolean {
 
 function whatIsProven(run: RunReport, files: PlanFiles | null): string {
   const parts: string[] = [];
-  if (hasRehearsed(run, files)) parts.push('Before the change, a real server started on a recovered copy of the data.');
+  if (hasRehearsed(run, files)) parts.push('A real server started on a recovered copy of the data.');
   if (run.state === 'undone') return parts.join(' ') || 'Nothing about the running cluster.';
   if (files?.verification != null) parts.push(`The recovered member passed ${passed(files.verification.checks)}.`);
   if (run.restored?.checks.length) parts.push(`The restored data passed ${passed(run.restored.checks)}.`);

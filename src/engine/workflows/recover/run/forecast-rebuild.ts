@@ -91,7 +91,7 @@ async function forecastRecovery(source: SurveyedHost, pick: HostsPick, context: 
     listing,
     files.filter((file) => !isRemoved(file.path)),
   );
-  return mergeForecasts([{ warnings, obstacles }, await forecastRehearsal(source, listing, planned, copy, context)]);
+  return mergeForecasts([{ warnings, obstacles }, await forecastRehearsal(source, pick, planned, copy, context)]);
 }
 
 function findLackOfRoom(listing: Listing, files: Change['files']): InspectorError[] {
@@ -117,16 +117,15 @@ function cutShort({ whyNotServing: why }: Pick<Rehearsable, 'whyNotServing'>): P
 
 async function forecastRehearsal(
   source: SurveyedHost,
-  listing: Listing,
+  { salvaged }: HostsPick,
   plan: RecoveryPlan,
   copy: string,
   { runCase, options }: Context,
 ): Promise<Partial<Forecast>> {
   const { rehearsal } = options;
   if (rehearsal === undefined) return {};
-  const place = await chooseRehearsalPlace(source, listing, runCase, options);
-  if (place.kind === 'host') return {};
-  if (place.kind === 'nowhere') return skipped(place.why);
+  const place = await chooseRehearsalPlace(source, salvaged !== undefined, runCase, options);
+  if (place.kind !== 'here') return {};
   const obstacles = findLackOfRoomHere(runCase.directory, sizeOf(copy));
   const prepared = await prepareServer({ ...rehearsal, plan, directory: copy, scratch: runCase.directory });
   if (!('why' in prepared)) return { obstacles, ...cutShort(prepared) };

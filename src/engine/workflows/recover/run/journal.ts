@@ -65,6 +65,8 @@ export type JournalEntry =
       readonly loss: RunReport['loss'];
       /** Set if the plan was made from all of the source's data, whose values were then compared with its log. */
       readonly isReadWhole?: boolean;
+      /** Set if no copy was tried before the swap, so that a failed start is taken back. */
+      readonly isRehearsedByStart?: boolean | undefined;
     }
   /** The server has ended on the rebuilt data without having served, and the original files go back. */
   | { readonly event: 'taking-back' }

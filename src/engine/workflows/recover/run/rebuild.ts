@@ -87,7 +87,7 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       const restored =
         begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
       const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInstalled);
-      if (begun === null && restored === null) await keepServerProgram(source, steps.options);
+      if (begun === null && pick?.salvaged !== undefined) await keepServerProgram(source, steps.options);
       await fenceMissing(steps, survey);
       await steps.stop(hosts);
 
@@ -264,13 +264,13 @@ async function prepareRecovery(
     await checkOthers(planned.plan, source, steps, 'before');
     return `plan ${shortPlanId(planned.plan)} keeps the log of ${source.name} up to entry ${planned.plan.keepTo}`;
   });
-  const { plan, built } = planned;
+  const { plan } = planned;
   keepEvidence(
     runCase.directory,
     pick.disks.map(({ evidence }) => evidence),
   );
   const disk = pick.disks.find(({ host }) => host.name === source.name) as HostDisk;
-  const prepared = await rehearseRecovery(steps, plan, disk, built);
+  const { isRehearsedByStart, ...prepared } = await rehearseRecovery(steps, planned, disk, pick.salvaged !== undefined);
   writeNewFile(file, planText(plan));
   const rebuild = {
     host: source.name,
@@ -286,7 +286,7 @@ async function prepareRecovery(
     replaced: describeReplaced(course, pick),
     isKubernetes: plan.kubernetes !== undefined,
   };
-  journal.note({ event: 'rebuild', rebuild, loss, isReadWhole: plan.partlyRead === undefined });
+  journal.note({ event: 'rebuild', rebuild, loss, isReadWhole: plan.partlyRead === undefined, isRehearsedByStart });
   return { rebuild, ...prepared };
 }
 

@@ -1,15 +1,16 @@
-// Where a recovery is rehearsed. With a full copy that is this machine. If the data stays on the hosts it is the source's
-// host, and this machine only if the host cannot do it and all of the data has been fetched anyway.
+// Where a recovery is rehearsed. A copy on the source's host would prove only that the server serves, as its real start
+// does. So that start is the rehearsal, and is taken back if it fails. A salvage is still tried on a copy first.
 import path from 'node:path';
 import { CheckFailedError } from '../../../errors.ts';
 import type { StagedChange } from '../../../sites/data/change.ts';
-import { listData, type Listing } from '../../../sites/data/listing.ts';
+import { listData } from '../../../sites/data/listing.ts';
+import { isSpareFile } from '../../../sites/data/shape.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import type { RehearsalReport } from '../../../model/verify-report.ts';
 import { loadReaders } from '../../../products/index.ts';
 import { removeTree } from '../../../system/durable.ts';
 import { REAL_FILES } from '../../../system/file-ops.ts';
-import { rehearseOnHost, whyNotOnHost } from '../../../operations/rehearse/on-host.ts';
+import { canRehearseOnHost, rehearseOnHost, whyNotOnHost } from '../../../operations/rehearse/on-host.ts';
 import { rehearse } from '../../../operations/rehearse/rehearse.ts';
 import { buildAhead, type BuiltResult, resultOf, stageResult } from '../../../operations/install/on-host.ts';
 import { keepResult, REHEARSAL_FILE } from '../../../operations/install/case/case-results.ts';
@@ -20,10 +21,9 @@ import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
 export type RehearsalPlace =
-  | { readonly kind: 'host' }
+  | { readonly kind: 'start' | 'host' }
   /** `whyNotOnHost` is null if the host was not considered. */
-  | { readonly kind: 'here'; readonly whyNotOnHost: string | null }
-  | { readonly kind: 'nowhere'; readonly why: string };
+  | { readonly kind: 'here'; readonly whyNotOnHost: string | null };
 
 /** What a rehearsal has prepared for the apply. */
 export interface Prepared {
@@ -33,45 +33,45 @@ export interface Prepared {
 
 export async function chooseRehearsalPlace(
   source: SurveyedHost,
-  listing: Listing,
+  isSalvage: boolean,
   runCase: RunCase,
   options: RunOptions,
 ): Promise<RehearsalPlace> {
   const partial = partialCopyFor(source, runCase, options);
   if (partial === null) return { kind: 'here', whyNotOnHost: null };
-  const why = await whyNotOnHost(source.server, listing);
-  if (why === null) return { kind: 'host' };
-  if (partial.unread.length === 0) return { kind: 'here', whyNotOnHost: why };
-  return { kind: 'nowhere', why: `${why}, and this machine has only parts of the data` };
+  if (partial.unread.length > 0 || (!isSalvage && canRehearseOnHost(source.server))) return { kind: 'start' };
+  if (!isSalvage) return { kind: 'here', whyNotOnHost: null };
+  const why = await whyNotOnHost(source.server, await listData(dataOf(source, options)));
+  return why === null ? { kind: 'host' } : { kind: 'here', whyNotOnHost: why };
 }
 
-/** Takes the step `rehearse`. @param built The result, if it has been built already. */
+/** Takes the step `rehearse`. */
 export async function rehearseRecovery(
   steps: Steps,
-  plan: RecoveryPlan,
+  { plan, built }: { readonly plan: RecoveryPlan; readonly built: BuiltResult | undefined },
   disk: HostDisk,
-  built: BuiltResult | undefined,
-): Promise<Prepared> {
+  isSalvage: boolean,
+): Promise<Prepared & { isRehearsedByStart?: boolean }> {
   const { runCase, options, journal } = steps;
   const { rehearsal, overrides, progress } = options;
   const [source, caseDir] = [disk.host, runCase.directory];
   const [data, partial] = [dataOf(source, options), partialCopyFor(source, runCase, options)];
   const prepared: Prepared = { built };
-  const listing = partial === null || rehearsal === undefined ? null : await listData(data);
-  const place = listing === null ? null : await chooseRehearsalPlace(source, listing, runCase, options);
-  await steps.take('rehearse', place?.kind === 'host' ? source : null, async () => {
+  const kind = rehearsal && (await chooseRehearsalPlace(source, isSalvage, runCase, options)).kind;
+  await steps.take('rehearse', kind === 'host' ? source : null, async () => {
     if (rehearsal === undefined) return { skipped: 'it was turned off' };
-    if (place?.kind === 'nowhere') return { skipped: place.why };
+    if (kind === 'start') return { skipped: 'the real start takes its place, and is taken back if it fails' };
     try {
       const result = (prepared.built ??= await buildAhead(plan, data, { caseDir, progress, partial }));
-      if (listing === null || place?.kind !== 'host') {
+      if (kind === 'here') {
         const places = { dataDir: disk.place?.directory, result: result.directory, scratch: caseDir };
         const report = await rehearse(plan, { ...rehearsal, ...places, overrides, progress });
         return await conclude(report, caseDir, null);
       }
+      const listing = await listData(data);
       const staging = { caseDir, changeId: journal.nextChangeId(), progress, partial };
       prepared.staged = await stageResult(plan, listing, result, staging);
-      const report = await rehearseOnHost(plan, source.server, listing, prepared.staged, rehearsal.startMs);
+      const report = await rehearseOnHost(plan, source.server, listing, prepared.staged.files, rehearsal.startMs);
       return await conclude(report, caseDir, source.name);
     } catch (error) {
       removeTree(REAL_FILES, resultOf(data, caseDir, partial));
@@ -79,7 +79,28 @@ export async function rehearseRecovery(
       throw error;
     }
   });
-  return prepared;
+  return { ...prepared, isRehearsedByStart: kind === 'start' };
+}
+
+/**
+ * Tries a copy of the data on which the real start has failed, with none of the server's settings. Returns whether it
+ * serves there, so that the data is not the cause.
+ */
+export async function servesOnCopy(steps: Steps, source: SurveyedHost, plan: RecoveryPlan): Promise<boolean> {
+  const { server } = source;
+  const listing = await listData(server.data);
+  if ((await whyNotOnHost(server, listing)) !== null) return false;
+  const files = new Map(listing.files.flatMap((file) => (isSpareFile(file.path) ? [] : [[file.path, file.source]])));
+  let isServing = false;
+  const step = steps.take('rehearse', source, async () => {
+    const report = await rehearseOnHost(plan, server, listing, files, steps.options.rehearsal?.startMs);
+    isServing = report.verdict === 'pass';
+    return conclude(report, steps.runCase.directory, source.name);
+  });
+  await step.catch((error: unknown) => {
+    if (!(error instanceof CheckFailedError)) throw error;
+  });
+  return isServing;
 }
 
 /** Keeps the report, and returns the result of the step. @param host Null for this machine. */

@@ -1,4 +1,4 @@
-// The real server is the first to read all pages of a source that stayed on its host. If it ends on them, the original
+// The real server is the first to read the recovered data of a source that stayed on its host. If it ends on that, the original
 // files go back, and the next command fetches and judges all of them.
 import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
@@ -9,6 +9,7 @@ import { undoSettingsChange } from '../../../sites/platforms.ts';
 import { ServerEndedError } from '../../../operations/restart/start-server.ts';
 import { takeBlockBack } from './block-voters.ts';
 import { disksOf } from './disks.ts';
+import { servesOnCopy } from './rehearsal.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
@@ -22,13 +23,15 @@ export async function takeBackStart(
   const { journal, options, gate } = steps;
   const { server, name } = source;
   const isRehearsed = journal.events.findLast(({ step }) => step === 'rehearse')?.status === 'done';
-  // After a rehearsal, the data is not the cause, and the next command only has to start the server.
-  if (!(error instanceof InspectorError) || !hasEnded(error) || plan?.partlyRead === undefined || isRehearsed)
-    return error;
-  if (journal.sinceRebuild('serving').length > 0) return error;
+  const isRehearsal = journal.all('rebuild').at(-1)?.isRehearsedByStart === true;
+  // After a rehearsal on a copy, the data is not the cause, and the next command only has to start the server.
+  if (!(error instanceof InspectorError) || !hasEnded(error) || plan === null || isRehearsed) return error;
+  if ((!isRehearsal && plan.partlyRead === undefined) || journal.sinceRebuild('serving').length > 0) return error;
   await steps.stop([source], { kind: 'idle', server, access: options.access });
   const isBegun = journalsOf(await listData(server.data), changeId).undo !== undefined;
   if (!isBegun && (await mayHaveServed(steps, source, plan))) return error;
+  // A wrong setting must not cost the next command the fetching of all data.
+  if (!isBegun && isRehearsal && (await servesOnCopy(steps, source, plan))) return error;
   journal.note({ event: 'taking-back' });
   await steps.take('take-back', source, () =>
     gate.overwrite(name, async () => {
