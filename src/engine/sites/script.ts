@@ -33,8 +33,10 @@ export const PRELUDE =
   'export LC_ALL=C PATH="${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; ' +
   `nl=$(printf '\\n.'); nl=\${nl%.}`;
 const MAX_STDOUT_BYTES = 1024 * 1024;
-/** A shell reads a request byte by byte, so a longer input is faster as a stream. */
+/** A shell reads a request byte by byte, so a longer input follows it as a block. */
 const MAX_INLINE_CHARACTERS = 16 * 1024;
+/** A block is held in a variable of the shell, so a longer input is streamed. */
+const MAX_BLOCK_CHARACTERS = 1024 * 1024;
 const MAX_WORDS_BYTES = 4096;
 /** Begins each mark. Text rarely holds it, so output is almost never held back as the possible start of a mark. */
 const MARK_START = 0x1e;
@@ -83,7 +85,7 @@ function oneLineWord(text: string): string {
 
 /** The end of a streamed input is the end of its shell's input too. */
 function leavesShellOpen({ keep, input, inputText = '', mayLeaveProcesses }: ScriptCall): boolean {
-  const isStreamed = input !== undefined || inputText.length > MAX_INLINE_CHARACTERS || inputText.includes('\0');
+  const isStreamed = input !== undefined || inputText.length > MAX_BLOCK_CHARACTERS || inputText.includes('\0');
   return keep !== undefined && !isStreamed && mayLeaveProcesses !== true;
 }
 
@@ -93,8 +95,12 @@ function request(call: ScriptCall, id: string): string {
   const mark = (word: string): string => `printf '\\036${id}%s\\n' ${word}`;
   const markBoth = (word: string): string => `${mark(word)}; ${mark(word)} >&2`;
   const command = `/bin/sh -c ${oneLineWord(script)} sh ${args.map(oneLineWord).join(' ')}`;
-  const withInput =
-    inputText === undefined ? `${command} </dev/null` : `printf %s ${oneLineWord(inputText)} | ${command}`;
+  // A block is read before anything can fail. Unless all of it arrives, the shell ends, so that the rest is never run.
+  const block = staysOpen && (inputText?.length ?? 0) > MAX_INLINE_CHARACTERS ? `${inputText}${id}` : '';
+  const readBlock =
+    block && `block=$(head -c ${Buffer.byteLength(block)}); case $block in *${id}) ;; *) exit 1 ;; esac; `;
+  const input = block ? `"\${block%${id}}"` : oneLineWord(inputText ?? '');
+  const withInput = inputText === undefined ? `${command} </dev/null` : `printf %s ${input} | ${command}`;
   const run = `${staysOpen ? withInput : command}; code=$?`;
   const guarded =
     guard === null
@@ -102,8 +108,8 @@ function request(call: ScriptCall, id: string): string {
       : `if eval ${oneLineWord(guard)} 2>/dev/null; then ${run}; leave; else code="${BARRED}$successor"; fi`;
   // Under sudo's NOEXEC, the shell runs, but can start nothing, not even another shell.
   const noexec = usesSudo ? 'case $code in 126|127) /bin/sh -c : 2>/dev/null || code=noexec ;; esac; ' : '';
-  const line = `${PRELUDE}; ${markBoth('script')}; ${guarded}; ${noexec}${markBoth('"$code"')}`;
-  const last = staysOpen ? `${line}; exit ${AWAITS_NEXT}\n` : `${line}\n`;
+  const line = `${PRELUDE}; ${readBlock}${markBoth('script')}; ${guarded}; ${noexec}${markBoth('"$code"')}`;
+  const last = staysOpen ? `${line}; exit ${AWAITS_NEXT}\n${block}` : `${line}\n`;
   if (call.isReused === true) return last;
   const lines = staysOpen ? `${REQUEST_LOOP}\n${last}` : last;
   if (!usesSudo || call.isElevated === true) return lines;

@@ -44,13 +44,17 @@ describe('scripts that share a session of a stand-in for ssh', () => {
 
   it('passes a text on unchanged, whatever its length', async () => {
     const text = `-n 'a' "$b" \\n %s é\t\n\n`;
-    for (const inputText of ['', text, text.repeat(5000), 'a\0b'])
+    const first = await session();
+    for (const inputText of ['', text, text.repeat(5000)])
       assert.equal((await run('cat', { inputText })).stdout, inputText);
+    assert.equal(await session(), first);
+    for (const inputText of ['a\0b', text.repeat(60_000)])
+      assert.equal((await run('cat', { inputText, maxBytes: 2e6 })).stdout, inputText);
   });
 
   it('never runs the input that a script leaves unread', async () => {
     const inputText = `: >'${directory}/ran'\n`;
-    for (const options of [{ inputText }, { input: [Buffer.from(inputText)] }]) {
+    for (const options of [{ inputText }, { inputText: inputText.repeat(2000) }, { input: [Buffer.from(inputText)] }]) {
       await session();
       await run('exit 75', options);
     }

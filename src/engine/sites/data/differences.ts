@@ -83,14 +83,20 @@ export function digester({ hasher }: Listing): Digest {
   };
 }
 
-async function hashOnHost({ data, hasher }: Listing, parts: readonly FileRange[]): Promise<string[]> {
+/** The offsets are multiples of `blockBytes`. */
+export async function hashOnHost(
+  { data, hasher }: Listing,
+  parts: readonly FileRange[],
+  blockBytes = BLOCK_BYTES,
+): Promise<string[]> {
+  if (parts.length === 0) return [];
   const lines = parts.map(
-    ({ file, offset, bytes }) => `${offset / BLOCK_BYTES}\t${Math.ceil(bytes / BLOCK_BYTES)}\t${file.source}\n`,
+    ({ file, offset, bytes }) => `${offset / blockBytes}\t${Math.ceil(bytes / blockBytes)}\t${file.source}\n`,
   );
   const options = { inputText: lines.join(''), maxBytes: 140 * (parts.length + 1) };
   const result = await data.host.run(
     shellScript('sites/data/shell/hash-blocks.sh'),
-    [hasher.program, String(BLOCK_BYTES)],
+    [hasher.program, String(blockBytes)],
     options,
   );
   const digests = result.stdout.match(/^[0-9a-f]{64,128}(?= )/gm) ?? [];

@@ -9,10 +9,10 @@ import {
   releasePartials,
   SEARCH_ANSWERS,
 } from '../../system/partial-file.ts';
-import { shellScript } from '../../system/shell-script.ts';
+import { settleAll } from '../../system/parallel.ts';
 import type { FileProgress } from '../../system/tree.ts';
-import { scriptError } from './call.ts';
 import type { HostEntry, Listing } from './listing.ts';
+import { confirmRanges, findContentEnds, probe } from './probe-files.ts';
 import { RangeCopy } from './range-copy.ts';
 import { type FileRange, splitRange } from './read-ranges.ts';
 import { mayStayPartial } from './shape.ts';
@@ -25,8 +25,6 @@ export interface PartialLimits {
 }
 
 const LIMITS: PartialLimits = { smallBytes: 512 * 1024, stepBytes: 128 * 1024 };
-/** The end of a file's content is found to this precision. */
-const PROBE_BYTES = 16 * PARTIAL_BLOCK_BYTES;
 /** Fetched ranges are held in memory in pieces of this size. */
 const PIECE_BYTES = 1 << 20;
 /** Ranges that are this close are fetched as one, because each costs the host three processes. */
@@ -91,7 +89,7 @@ export class PartialCopy {
     return [...this.files.values()].filter((file): file is WholeFile => file.state === 'due');
   }
 
-  /** Makes the copy follow a listing. Of a file that has changed, the same ranges are fetched again. */
+  /** Makes the copy follow a listing. Of a file that has changed, the ranges that differ are fetched again. */
   async update(listing: Listing, progress?: FileProgress): Promise<Listing> {
     const copy = new RangeCopy(listing, this.directory);
     copy.matchNames();
@@ -101,13 +99,30 @@ export class PartialCopy {
     const isUnchanged = (entry: HostEntry): boolean =>
       isSettled && entry.version !== null && before.get(entry.path)?.entry.version === entry.version;
     const changed = copy.files.filter((entry) => !isUnchanged(entry));
-    const ends = await findContentEnds(listing, changed, this.limits.smallBytes);
+    const large = changed.filter(({ bytes }) => bytes > this.limits.smallBytes);
+    const earlier = ({ path }: HostEntry): PartialFile | undefined => {
+      const old = before.get(path);
+      return old?.state === 'on-demand' ? old.partial : undefined;
+    };
+    const held = large.map((file) => ({ file, local: copy.localPath(file), ranges: earlier(file)?.held.ranges ?? [] }));
+    const [ending, confirming] = [
+      findContentEnds(listing, large, (file) => earlier(file)?.origin.contentEnd),
+      confirmRanges(listing, held),
+    ];
+    await settleAll<unknown>([ending, confirming]);
+    const ends = await ending;
     this.current = copy;
     this.files.clear();
     for (const entry of copy.files) {
       const old = before.get(entry.path);
       if (old !== undefined && isUnchanged(entry)) this.files.set(entry.path, { ...old, entry });
       else this.files.set(entry.path, this.begin(copy, entry, ends.get(entry) ?? entry.bytes, old));
+    }
+    for (const { content, ...range } of await confirming) {
+      const file = this.files.get(range.file.path);
+      if (file?.state !== 'on-demand') continue;
+      copy.write(range, content);
+      noteHeld(copy, { ...range, partial: file.partial });
     }
     releasePartials();
     await this.fetchWanted(progress);
@@ -254,11 +269,13 @@ export class PartialCopy {
 }
 
 function fetchRanges(copy: RangeCopy, ranges: readonly (FileRange & { partial: PartialFile })[]): Promise<number> {
-  return copy.fetchRanges(ranges, PARTIAL_BLOCK_BYTES, ({ file, offset, bytes, partial }) => {
-    copy.setModified(file);
-    partial.held.add(offset, offset + bytes);
-    if (partial.isComplete) releasePartials(partial);
-  });
+  return copy.fetchRanges(ranges, PARTIAL_BLOCK_BYTES, (range) => noteHeld(copy, range));
+}
+
+function noteHeld(copy: RangeCopy, { file, offset, bytes, partial }: FileRange & { partial: PartialFile }): void {
+  copy.setModified(file);
+  partial.held.add(offset, offset + bytes);
+  if (partial.isComplete) releasePartials(partial);
 }
 
 function bridged(ranges: readonly ByteRange[]): ByteRange[] {
@@ -279,30 +296,4 @@ function takeWanted(file: HostEntry, partial: PartialFile): FileRange[] {
   const ranges = wanted.ranges.flatMap((range) => partial.absent(...range));
   wanted.ranges = [];
   return ranges.flatMap(([from, to]) => splitRange({ file, offset: from, bytes: to - from }, PIECE_BYTES));
-}
-
-/** Servers reserve space in their files, which need not be fetched. A file without a result counts as full. */
-async function findContentEnds(
-  listing: Listing,
-  files: readonly HostEntry[],
-  smallBytes: number,
-): Promise<Map<HostEntry, number>> {
-  const large = files.filter(({ bytes }) => bytes > smallBytes);
-  const questions = large.map(({ bytes, source }) => ['end', String(Math.ceil(bytes / PROBE_BYTES)), source]);
-  const answers = await probe(listing, questions);
-  const ends = new Map<HostEntry, number>();
-  for (const [at, file] of large.entries())
-    if (/^\d+$/.test(answers[at] ?? '')) ends.set(file, Math.min(file.bytes, Number(answers[at]) * PROBE_BYTES));
-  return ends;
-}
-
-async function probe({ data }: Listing, questions: readonly string[][]): Promise<string[]> {
-  if (questions.length === 0) return [];
-  const inputText = questions.map((fields) => `${fields.join('\t')}\n`).join('');
-  const result = await data.host.run(shellScript('sites/data/shell/probe-files.sh'), [String(PROBE_BYTES)], {
-    inputText,
-  });
-  const answers = result.stdout.split('\n').slice(0, -1);
-  if (result.code !== 0 || answers.length !== questions.length) throw scriptError(data, result, 'read');
-  return answers;
 }

@@ -144,7 +144,7 @@ export class RangeCopy {
     if (stats?.size !== bytes) fs.truncateSync(local, bytes);
   }
 
-  private write({ file, offset }: FileRange, content: Buffer): void {
+  write({ file, offset }: FileRange, content: Buffer): void {
     const fd = fs.openSync(this.localPath(file), 'r+');
     try {
       ops.write(fd, content, offset);

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict';
+import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
 import { undoDataChange } from '../../../../src/engine/sites/data.ts';
 import { listData } from '../../../../src/engine/sites/data/listing.ts';
 import { PartialCopy } from '../../../../src/engine/sites/data/partial-copy.ts';
 import { FileSource } from '../../../../src/engine/system/file-source.ts';
-import { AbsentBytesError, partialOf } from '../../../../src/engine/system/partial-file.ts';
+import { AbsentBytesError, partialOf, readRange } from '../../../../src/engine/system/partial-file.ts';
 import { applyOnHost } from '../../../../src/engine/operations/install/on-host.ts';
 import { corpusCases, unpackCase, unpackMember } from '../../../helpers/corpus.ts';
-import { dataOn, readFiles, writeFiles } from '../../../helpers/host-data.ts';
+import { dataOn, metered, readFiles, writeFiles } from '../../../helpers/host-data.ts';
 import { compareWithFullCopy, copyWithoutReserve, planFromCopy, SMALL_LIMITS } from '../../../helpers/partial-copy.ts';
 import { localHost } from '../../../helpers/local-host.ts';
 import { temporaryDirectory } from '../../../helpers/temporary-directory.ts';
@@ -69,6 +70,30 @@ describe('a partial copy of the data on a host', function () {
       [copy.unread, readFiles(copy.directory)['member/snap/db']],
       [[], readFiles(dataDir)['member/snap/db']],
     );
+  });
+
+  it('fetches again only the pieces that have changed, and finds the new end of the content', async () => {
+    const content = crypto.randomBytes(2 << 20);
+    const dataDir = writeFiles(path.join(root, 'data'), { 'member/snap/db': content });
+    const file = path.join(dataDir, 'member/snap/db');
+    fs.truncateSync(file, 4 << 20);
+    const { host, take } = metered(localHost());
+    const copy = new PartialCopy(path.join(root, 'copy'), { smallBytes: 1 << 20, stepBytes: 8192 });
+    const local = path.join(copy.directory, 'member/snap/db');
+    const update = async () => copy.update(await listData({ ...dataOn(dataDir), host }));
+    await update();
+    await copy.read(() => partialOf(local)!.want(0, 1 << 20));
+    for (const at of [5000, (3 << 20) + 7]) {
+      const fd = fs.openSync(file, 'r+');
+      fs.writeSync(fd, 'changed', at);
+      fs.closeSync(fd);
+    }
+    take();
+    await update();
+    assert.equal(take().fetched, 128 * 1024);
+    const { held, origin } = partialOf(local)!;
+    assert.deepEqual([held.ranges, origin.contentEnd], [[[0, 1 << 20]], (3 << 20) + 65_536]);
+    assert.ok(readRange(local, [0, 1 << 20]).equals(readRange(file, [0, 1 << 20])));
   });
 
   it('has the host search a file with grep or with csplit, and fetches the file if it has neither', async () => {

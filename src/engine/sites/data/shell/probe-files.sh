@@ -1,23 +1,28 @@
 # Answers questions about files without sending them, one line for each line of input. The argument is the size of a block.
-#   end <blocks> <file>               the number of blocks after which the file holds only zeros
+#   end <blocks> <file> <guess>       the number of blocks after which the file holds only zeros
 #   search <bytes> <file> <pattern>   yes, no or unknown: whether a line in the first bytes matches the basic regular
 #                                     expression; too-large if that would take long because there is no grep
 . ./common.sh
 size=$1
 
-# A read error counts as content.
+# od prints a run of equal lines only once, and is several times as fast as a pipe of all bytes. An error counts as content.
 has_content() {
-  found=$({ dd if="$1" bs="$size" skip="$2" count="$3" 2>/dev/null || echo x; } | tr -d '\000' | head -c 1 | wc -c)
-  [ "$found" -gt 0 ]
+  { od -A n -t x8 -w8192 -j $(($2 * size)) -N $(($3 * size)) "$1" 2>/dev/null || echo x; } | tr -d ' 0*\n' | {
+    [ -n "$(head -c 1)" ]
+  }
+}
+
+# Narrows $low and $high by a look at the blocks from $2 on.
+look_from() {
+  [ "$low" -le "$2" ] && [ "$2" -lt "$high" ] || return 0
+  if has_content "$1" "$2" $((high - $2)); then low=$(($2 + 1)); else high=$2; fi
 }
 
 find_end() {
   low=0 high=$1
-  if has_content "$2" $((high - 1)) 1; then low=$high; fi
-  while [ "$low" -lt "$high" ]; do
-    middle=$(((low + high) / 2))
-    if has_content "$2" $middle $((high - middle)); then low=$((middle + 1)); else high=$middle; fi
-  done
+  look_from "$2" "$3"
+  look_from "$2" $(($3 - 1))
+  while [ "$low" -lt "$high" ]; do look_from "$2" $(((low + high) / 2)); done
   echo "$low"
 }
 
@@ -47,6 +52,6 @@ search() {
   fi
 }
 
-while IFS=$T read -r question amount file pattern; do
-  if [ "$question" = end ]; then find_end "$amount" "$file"; else search "$pattern" "$amount" "$file"; fi
+while IFS=$T read -r question amount file last; do
+  if [ "$question" = end ]; then find_end "$amount" "$file" "$last"; else search "$last" "$amount" "$file"; fi
 done

@@ -9,6 +9,7 @@ import { type CopyOptions, readHostDisk } from '../../../operations/install/read
 import { checkValues, shareOfSecond } from '../../../operations/install/check-values.ts';
 import { findPartialCopy, newPlaceForCopy } from '../../../operations/install/partial-copies.ts';
 import { systemFailure } from '../../../operations/install/run-steps.ts';
+import { settleAll } from '../../../system/parallel.ts';
 import type { RunOptions } from './options.ts';
 import type { RunCase } from './run-case.ts';
 import type { SurveyedHost } from './survey.ts';
@@ -17,39 +18,70 @@ import type { SurveyedHost } from './survey.ts';
 export type HostDisk = DiskOn<SurveyedHost>;
 
 const readers = new WeakMap<RunCase, DiskReader<SurveyedHost>>();
+/** While `besideFirstChecks` runs, the checks that it awaits. Each says whether it has found damage. */
+const deferredChecks = new WeakMap<RunCase, Promise<boolean>[]>();
 
 /** The reader that copies the data of hosts into this case. With `dataOnHosts`, the copies are partial and temporary. */
 export function disksOf(runCase: RunCase, options: RunOptions): DiskReader<SurveyedHost> {
-  const compared = new Set<string>();
+  const [compared, damaged] = [new Set<string>(), new Set<string>()];
   const fetch = async (host: SurveyedHost, request: DiskRequest): Promise<HostDisk> => {
     const read = (copy: CopyOptions['copy']) =>
       readHostDisk(host, request, { ...options, directory: runCase.open(), copy });
-    const disk = await read(chooseCopy(host, runCase, options));
+    const disk = await read(damaged.has(host.name) ? 'whole' : chooseCopy(host, runCase, options));
     if (request.part === 'log' || disk.isPartlyRead !== true || compared.has(host.name)) return disk;
     compared.add(host.name);
-    return (await failsFirstCheck(host, runCase)) ? read('whole') : disk;
+    const { fails } = await beginFirstCheck(host, runCase, () => damaged.add(host.name));
+    const deferred = deferredChecks.get(runCase);
+    deferred?.push(fails);
+    return deferred === undefined && (await fails) ? read('whole') : disk;
   };
   const reader = readers.get(runCase) ?? new DiskReader(fetch);
   readers.set(runCase, reader);
   return reader;
 }
 
-/** Compares as many of the newest values with the log as the link carries in about a second. */
-async function failsFirstCheck({ server }: SurveyedHost, { directory }: RunCase): Promise<boolean> {
+/**
+ * Makes a decision while the values of the disks that it reads are still being compared. If one of them is damaged, the
+ * result is thrown away, and the decision is made again from all of that disk.
+ */
+export async function besideFirstChecks<T>(runCase: RunCase, decide: () => Promise<T>): Promise<T> {
+  const checks: Promise<boolean>[] = [];
+  deferredChecks.set(runCase, checks);
+  const decided = decide();
+  await Promise.allSettled([decided]);
+  deferredChecks.delete(runCase);
+  return (await settleAll(checks)).includes(true) ? decide() : decided;
+}
+
+/**
+ * Compares as many of the newest values with the log as the link carries in about a second. It returns as soon as
+ * the comparison has a copy of its own.
+ */
+async function beginFirstCheck(
+  { server }: SurveyedHost,
+  { directory }: RunCase,
+  onDamage: () => void,
+): Promise<{ fails: Promise<boolean> }> {
   const [check, copy] = [server.product.recovery.valueCheck, findPartialCopy(server.data, directory)];
-  if (check === null || copy === null) return false;
+  if (check === null || copy === null) return { fails: Promise.resolve(false) };
   const place = newPlaceForCopy(directory);
-  try {
-    const { damage, doubt } = await checkValues(await copy.fork(path.join(place, 'data')), check, {
-      spend: shareOfSecond,
-    });
-    return damage !== null || doubt !== null;
-  } catch (error) {
-    if (error instanceof UnreadableError) return true;
-    throw systemFailure(error, 'before');
-  } finally {
-    fs.rmSync(place, { recursive: true, force: true });
-  }
+  const forked = copy.fork(path.join(place, 'data'));
+  const compare = async (): Promise<boolean> => {
+    try {
+      const { damage, doubt } = await checkValues(await forked, check, { spend: shareOfSecond });
+      if (damage === null && doubt === null) return false;
+    } catch (error) {
+      if (!(error instanceof UnreadableError)) throw systemFailure(error, 'before');
+    } finally {
+      fs.rmSync(place, { recursive: true, force: true });
+    }
+    onDamage();
+    return true;
+  };
+  const fails = compare();
+  await Promise.allSettled([forked]);
+  fails.catch(() => {});
+  return { fails };
 }
 
 function chooseCopy(host: SurveyedHost, runCase: RunCase, options: RunOptions): CopyOptions['copy'] {

@@ -16,7 +16,7 @@ import { describeReturnedVoters } from './block-voters.ts';
 import { beginSourceCheck, describeOpenCheck, type RunningCheck } from './check-source.ts';
 import { type Chosen, chooseCourse } from './choose.ts';
 import { type Course, hostsWith, names } from './course.ts';
-import { readAhead } from './disks.ts';
+import { besideFirstChecks, readAhead } from './disks.ts';
 import {
   describeOldRun,
   dropOutdatedRejoins,
@@ -289,7 +289,9 @@ class Run {
     const { journal } = this.runCase;
     const mayFetch = options.isRepoUnfetched === true && !this.isPrepared;
     if (mayFetch && continuesRestore(journal, options.repo)) throw new BackupNeeded();
-    const chosen = await chooseCourse({ survey, runCase: this.runCase, options, ...backup });
+    const chosen = await besideFirstChecks(this.runCase, () =>
+      chooseCourse({ survey, runCase: this.runCase, options, ...backup }),
+    );
     const isLeft = wasFinishedByOthers(journal, chosen.course)
       ? this.closeCase()
       : this.leaveCase(whyClusterIsAnother(journal, chosen.course));
