@@ -8,6 +8,7 @@ import { printable } from '../../model/control-characters.ts';
 import { shellScript } from '../../system/shell-script.ts';
 import { waitUntil } from '../../system/wait.ts';
 import { HostError, type HostFault, type HostResult, type HostRunOptions } from '../host.ts';
+import { IdleShells } from '../idle-shells.ts';
 import { LINE_RUNNER, runScript } from '../script.ts';
 import { SEE_ROLE, unless } from './api.ts';
 import { admitHelper, findQuotaShortage } from './helper-admission.ts';
@@ -75,6 +76,8 @@ function userOf(pod: Pod, container: ContainerSpec): number | undefined {
 export class Helper {
   private started: Promise<Started> | null = null;
   private readonly created = new Set<string>();
+  /** By the name of the pod. Scripts share a shell, because each new one costs a kubectl and a call through the node. */
+  private readonly shells = new Map<string, IdleShells>();
   private node: string | undefined;
   private watcher: Socket | null = null;
 
@@ -148,6 +151,8 @@ export class Helper {
 
   private async deleteCreated(): Promise<void> {
     this.node = undefined;
+    for (const idle of this.shells.values()) idle.trim(0);
+    this.shells.clear();
     if (this.mountsVolumes) this.workload.helped.delete(this.server);
     for (const name of this.created) {
       await deleteHelper(this.workload, name);
@@ -159,7 +164,17 @@ export class Helper {
 
   private exec(name: string, script: string, args: readonly string[], options: HostRunOptions) {
     const start = () => execInPod(this.workload.api, name, HELPER_CONTAINER, ['/bin/sh', '-c', `exec ${LINE_RUNNER}`]);
-    return runScript(this.server, start, { ...options, script, args, startMs: EXEC_MS });
+    const idle = this.shells.get(name) ?? new IdleShells();
+    this.shells.set(name, idle);
+    const open = idle.take(false);
+    return runScript(this.server, () => open ?? start(), {
+      ...options,
+      script,
+      args,
+      startMs: EXEC_MS,
+      isReused: open !== null,
+      keep: (child) => idle.keep(child, false),
+    });
   }
 
   private async start(): Promise<Started> {
