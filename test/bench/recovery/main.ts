@@ -1,6 +1,6 @@
 // `recover run` against a script of etcd's own procedure, on the test bed. See docs/benchmark.md for the method.
 // Usage: npm run bench:recovery -- [--megabytes 20,1000] [--mbit 20] [--round-trip-ms 80] [--rounds 3] [--steps]
-//   [--kubernetes] [--only doctor,survey,script,on-hosts,full-copy]
+//   [--kubernetes] [--brief] [--only doctor,survey,script,on-hosts,full-copy]
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
@@ -25,6 +25,8 @@ const { values: options } = parseArgs({
     'round-trip-ms': { type: 'string', default: '0' },
     kubernetes: { type: 'boolean', default: false },
     rounds: { type: 'string', default: '3' },
+    // Lifts the limit of the link at full strength, so that the comparison of a large log does not take minutes.
+    brief: { type: 'boolean', default: false },
     steps: { type: 'boolean', default: false },
     only: { type: 'string', default: PARTS.join() },
   },
@@ -170,6 +172,7 @@ async function measureRecovery(bed: Bed, way: string, { keys, clusterId }: { key
     samples.push({ at: Date.now(), received: bed.traffic(LAPTOP).received, cpuSeconds: now.cpuSeconds });
     for (const name of ['tool', 'server', 'heap'] as const) peak[name] = Math.max(peak[name], now[name]);
   }, 50);
+  if (options.brief) void watcher.ended.then(() => limitLink(bed, '10000'));
   const before = bed.traffic(LAPTOP);
   const began = Date.now();
   const result = await WAYS[way]!(bed, clusterId).ended.finally(() => clearInterval(sampler));
