@@ -90,9 +90,6 @@ export interface SnapshotLocation {
   readonly looseFiles?: readonly string[];
 }
 
-/** The most snapshots that are taken from one directory. */
-export const MAX_SNAPSHOTS = 1000;
-
 /** `count` steps over the content; `restore` also decodes all of it, as a restore would. */
 export type ContentDepth = 'count' | 'restore';
 

@@ -1,7 +1,6 @@
 import path from 'node:path';
 import {
   type Match,
-  MAX_SNAPSHOTS,
   type SnapshotFileType,
   type SnapshotLocation,
   type SnapshotReader,
@@ -141,7 +140,6 @@ export class SnapshotFinder {
       if (isDirectory(location.path) || (!this.listsIncrements && this.isNamedAsIncrement(name))) continue;
       if (this.looksLikeSnapshot(location)) found.push(location);
       else others.push(name);
-      if (found.length === MAX_SNAPSHOTS) break;
     }
     if (found.length > 0 && others.length > 0) findings.push(skippedFiles(others));
     return found;

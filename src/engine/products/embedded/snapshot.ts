@@ -10,12 +10,7 @@ import { chunkOffset, PART_SUFFIX, SNAPSHOT_SUFFIX, UNCONFIRMED_HEADER } from '.
 import { type FileSource, isFile, listDirectory } from '../../system/file-source.ts';
 import { checkSnapshotFile, hasServiceContent, readSnapshotContent, isNativeSnapshot } from './disk/snapshot-check.ts';
 import { blankReport, CheckList, concluded, ENCRYPTED_CHECK, type Verified } from '../../disk/snapshots/check-list.ts';
-import {
-  MAX_SNAPSHOTS,
-  type SnapshotLocation,
-  type SnapshotReader,
-  type VerifyOptions,
-} from '../../disk/snapshots/reader.ts';
+import { type SnapshotLocation, type SnapshotReader, type VerifyOptions } from '../../disk/snapshots/reader.ts';
 import { decodeKey, splitKey, UsageCounter } from '../../disk/snapshots/usage.ts';
 import type { UsageRow } from '../../model/snapshot-file.ts';
 import { commandText } from '../../model/command.ts';
@@ -63,7 +58,6 @@ export const nativeSnapshotReader: SnapshotReader = {
 function listSnapshots(directory: string, folder: string): SnapshotLocation[] {
   const index = ({ name }: SnapshotLocation): number => Number(SNAPSHOT_FILE.exec(name)?.[1]);
   return listDirectory(path.join(directory, folder))
-    .slice(0, MAX_SNAPSHOTS)
     .map((name) => ({ path: path.join(directory, folder, name), name: path.join(folder, name) }))
     .filter((location) => SNAPSHOT_FILE.test(location.name) && isFile(location.path))
     .sort((a, b) => index(b) - index(a));

@@ -6,7 +6,7 @@ import type { HostProcess } from '../processes.ts';
 export interface ServiceLimits {
   /** Until the process is gone. systemd kills a server after 90 s by default. */
   readonly stopMs: number;
-  /** Until a server for which the operator's stop command still waits is killed. */
+  /** Until a server for which the operator's stop command still waits is killed. etcd can hang over data for a lost host. */
   readonly graceMs: number;
   /** Until the process exists. */
   readonly startMs: number;

@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import zlib from 'node:zlib';
 import { listBackups } from '../../../../src/engine/operations/snapshot/backups.ts';
+import { SnapshotFinder } from '../../../../src/engine/operations/snapshot/find.ts';
 import { openPlainSnapshot } from '../../../../src/engine/operations/snapshot/unpack.ts';
 import { scratchRoom as makeRoom } from '../../../../src/engine/sites/paths/unpack-room.ts';
 import { verifySnapshotPath } from '../../../../src/engine/operations/snapshot/index.ts';
@@ -321,6 +322,12 @@ describe('backups as they lie around', () => {
       fs.rmSync(full, { recursive: true });
       assert.match((await judge(later)).said, /the full snapshot before it is missing/);
     });
+  });
+
+  it('finds the newest of any number of backups', async () => {
+    for (let hour = 1000; hour <= 2100; hour++) write(`backup-${hour}.db`, '');
+    const found = (await SnapshotFinder.load()).findInDirectory(place, []);
+    assert.deepEqual([found.length, found.at(-1)?.name], [1101, 'backup-2100.db']);
   });
 
   it('restores sound Consul snapshots on trial: a header that lags, a key called __proto__', async () => {

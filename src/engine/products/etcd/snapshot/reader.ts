@@ -1,10 +1,5 @@
 import path from 'node:path';
-import {
-  MAX_SNAPSHOTS,
-  type SnapshotLocation,
-  type SnapshotReader,
-  type VerifyOptions,
-} from '../../../disk/snapshots/reader.ts';
+import { type SnapshotLocation, type SnapshotReader, type VerifyOptions } from '../../../disk/snapshots/reader.ts';
 import { type FileSource, isFile, listDirectory } from '../../../system/file-source.ts';
 import { verifyEtcdDbFile } from './db-file.ts';
 import { findInLayout, findLaterIncrements, incrementType } from './increments.ts';
@@ -66,8 +61,7 @@ function listSnapFiles(directory: string, folder: string): SnapshotLocation[] {
   return listDirectory(path.join(directory, folder))
     .map((name) => ({ path: path.join(directory, folder, name), name: path.join(folder, name) }))
     .filter((location) => SNAP_FILE.test(location.name) && isFile(location.path))
-    .reverse()
-    .slice(0, MAX_SNAPSHOTS);
+    .reverse();
 }
 
 /**

@@ -1,7 +1,6 @@
 import path from 'node:path';
 import { blankReport, CheckList, concluded, type Verified } from '../../../disk/snapshots/check-list.ts';
 import {
-  MAX_SNAPSHOTS,
   type SnapshotFileType,
   type SnapshotLocation,
   type SnapshotReader,
@@ -103,7 +102,7 @@ function listSnapshotDirectories(directory: string, folder: string, findings: Fi
   const isSnapshotFolder = path.basename(path.resolve(directory, folder)) === 'snapshots';
   const found: SnapshotLocation[] = [];
   const others: Finding[] = [];
-  for (const id of listDirectory(path.join(directory, folder)).slice(0, MAX_SNAPSHOTS)) {
+  for (const id of listDirectory(path.join(directory, folder))) {
     const [at, name] = [path.join(directory, folder, id), path.join(folder, id)];
     if (!isDirectory(at)) continue;
     if (id.endsWith('.tmp') && SNAPSHOT_NAME.test(id.slice(0, -4)))
