@@ -4,7 +4,7 @@ import type { FileSource } from '../../../system/file-source.ts';
 
 /**
  * An etcd snapshot does not say when it was taken, so `snapshot save` writes the time into bytes that bbolt leaves
- * unused: its first page holds 80 bytes of data and is otherwise zero. See docs/decisions/0013-etcd-snapshot-time.md.
+ * unused: its first page holds 80 bytes of data and is otherwise zero. See docs/decisions/README.md.
  */
 const STAMP_OFFSET = 256;
 const STAMP_BYTES = 64;

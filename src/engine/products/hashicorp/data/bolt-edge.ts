@@ -1,4 +1,4 @@
-// Reads the end of a bbolt bucket on another machine. docs/decisions/0018-following-a-log-from-outside.md explains how.
+// Reads the end of a bbolt bucket on another machine. docs/decisions/README.md explains how.
 import type { RemoteFiles } from '../../../disk/live-files.ts';
 import { bucketRoot } from '../../../formats/bbolt/bucket.ts';
 import { u32, u64 } from '../../../formats/bbolt/bytes.ts';
