@@ -1,6 +1,6 @@
 /**
  * Layout of a data.mdb file, data version 2, little-endian, 64 bit (LMDB 1.0 line as shipped in npm lmdb 3.5.6:
- * liblmdb/mdb.c, MDB_page_header, MDB_meta, MDB_db, MDB_node, MDB_ovpage). docs/formats/lmdb.md shows it byte by byte.
+ * liblmdb/mdb.c, MDB_page_header, MDB_meta, MDB_db, MDB_node, MDB_ovpage).
  *
  *     page   | 0 number u64 | 8 transaction u64 | 16 pad u16 | 18 flags u16 | 20 lower u16 | 22 upper u16 | 24 content
  *            overflow pages have at 20 the count of pages u32; only the first of them has a header
