@@ -1,3 +1,42 @@
+// Each seed enables a random half of the fault classes. Its last digit can select a special run: 5 has members of
+// another cluster with the same id, 6 has one fault at a time, 7 adds a learner with another state machine, and 9 cuts
+// the power and then recovers or restores the cluster.
+//
+// When you change the simulator:
+// - Draw all randomness from `Prng.split(label)`, so that a new fault does not shift the draws of another.
+// - Name every fault and inject it through `Faults`, so that the shrinker can disable it.
+// - Call `SimProcess.enter` first in every I/O interface, so that a dead process has no effect.
+// - Ask `Cluster.mayLose` before losing a disk. The few seeds that ignore it may stop for good, but not answer wrongly.
+// - Roll back only a follower's disk, and never its term or vote, because no protocol notices a lost vote.
+// - Do not weaken a checker to make a run pass.
+//
+// The invariants that every run checks, mostly in test/sim/checkers. Tests and comments cite them by number. § refers
+// to the extended Raft paper, and T to Ongaro's thesis.
+//
+// I1  At most one leader in a term; at most one vote of a member in a term, over all restarts (§5.2)
+// I2  A leader never changes or removes entries of its own log (§5.3)
+// I3  Equal index and term mean equal logs up to there (§5.3)
+// I4  A new leader holds every entry committed in earlier terms (§5.4)
+// I5  All members apply the same entry at an index, with the same result and state (§5.4.3)
+// I6  An index is committed only when its entry is of the leader's term and on the disks of a quorum (§5.4.2)
+// I7  Snapshot, applied, commit and last index keep their order; none of them, nor term and vote, goes back
+// I8  A follower never commits beyond what this leader has compared with it
+// I9  Nothing at or below the commit, applied or snapshot index is cut off
+// I10 An acknowledged write survives the loss of any minority of disks, a power cut, and any fault of the network
+// I11 A message never claims more than its sender's disk holds
+// I12 One membership change at a time, by one voter, and none before the leader committed in its own term (T 4.1)
+// I13 The configuration in force is the newest in the log, else that of the snapshot
+// I14 A request of a client session takes effect once (T 6.3)
+// I15 A linearizable read sees every write acknowledged before it began (T 6.4)
+// I16 Reads of one client with its token never go back
+// I17 A message of another cluster, generation or addressee changes nothing
+// I18 A learner or stranger is never counted, and never campaigns
+// I19 A snapshot at an index holds exactly the state of that index
+// I20 The log is trimmed only up to what a durable, verified snapshot covers
+// I21 After a failed commit to the disk the member promises nothing more
+// I22 Within 10 s after all faults end there is one stable leader, all members agree, and every call is answered
+// I23 The feature level never falls, rises only once every member knows it, and nothing is written ahead of it
+// I24 Queues and bytes in flight stay within their limits
 import { setImmediate } from 'node:timers/promises';
 import { type Configuration, NEWEST_FEATURE_LEVEL } from '../../src/engine/raft/core/configuration.ts';
 import { FAST } from '../../src/engine/raft/core/settings.ts';
