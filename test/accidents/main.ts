@@ -1,5 +1,13 @@
 // npm run test:accidents -- [--product etcd,vault] [--seeds 1-200] [--jobs 4] [--log <file>] [--keep <directory>]
-// See "Accidents" in CONTRIBUTING.md.
+//
+// Damages the files of a killed cluster as a seed dictates, asks the tool, starts the real servers, and carries out the
+// tool's advice. A single seed is shown step by step. Servers never write the same bytes twice, so a seed repeats
+// exactly only with the same --cache of undamaged data. The faults are:
+// - false comfort: the tool sees no problem, but the server fails or lacks a write.
+// - false alarm: the tool says that a member does not start, but it serves every write.
+// - bad rescue: the result does not work, or lacks what the plan promised.
+// - dead end: a server fails, and the tool names no way out.
+// Damage that leaves no trace in a single member is counted separately.
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';

@@ -1,5 +1,10 @@
 // npm run test:mutants -- [--seed 1] [--count 420] [--area cluster,salvage,history] [--file <pattern>]
-// [--mutant <id>,<id>] [--tests <pattern>] [--seconds 60]. See "Mutants" in CONTRIBUTING.md.
+// [--mutant <id>,<id>] [--tests <pattern>] [--seconds 60]
+//
+// Draws a sample of mutants by seed, plants them in a temporary copy of the checkout, and runs the tests that reach
+// each, the fastest first. It needs `unshare --net`, because a mutant could dial an address from a fixture. If a
+// survivor could turn bad news into good, write a test or remove the code. Otherwise give the reason in harmless.txt.
+// instrument.ts and switch.ts rely on the names in the code that Stryker generates, so its version is pinned.
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';

@@ -1,3 +1,7 @@
+// A seed draws a sequence of writes, snapshots, shippers, outages, restores, wrong clocks, lost objects and prunes.
+// After each step, a restore has to return every write that the tool has reported as backed up, or say what is missing.
+// RAFT_INSPECTOR_REPOSITORY_SEEDS takes one seed, which is shown step by step, or a range.
+// test/live/data/sequences.test.ts runs the same sequences on etcd with MinIO.
 import assert from 'node:assert/strict';
 import { STORE_KINDS } from './model/memory-store.ts';
 import { FIRST_SEEDS, PLANTED_FAULTS, PLANTED_NEGLECT } from './model/planted.ts';

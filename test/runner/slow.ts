@@ -1,6 +1,10 @@
 // npm run test:ci | test:release | test:combinations -- [--shard 1/4] [--list] [--again] [--record] [paths]
 // npm run test:changed -- [--since <commit>] [--all], and the same flags
 // Runs rows of test/tiers.txt, each in a process of its own. Paths such as test/hosts choose among the rows.
+//
+// Two beds run at a time, and one other row beside them. More rows start while the processor is idle. `test:changed`
+// always runs the test files that have changed, and fills its time with the rows that cover the changed paths; --all
+// runs every such row. --record writes the measured times into the table, and cannot be combined with --shard.
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';

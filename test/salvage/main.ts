@@ -1,5 +1,20 @@
 // npm run test:salvage -- [--seeds 1-200] [--product etcd] [--jobs 4] [--no-surgery]
-// [--cache <directory>] [--keep <directory>] [--log <file>]. See "Salvage" in CONTRIBUTING.md.
+// [--cache <directory>] [--keep <directory>] [--log <file>]
+//
+// Real etcd and Vault write eight single members whose first log entries are gone. A seed loses, tears, zeroes or cuts
+// pages in a copy of one, and a lost write leaves what the page really held before. In the seeds 50-59, 70-79 and so
+// on, etcd's log also gets holes. The campaign follows the advice of `recover plan`, starts the real server on the
+// result, and compares every key with a ledger of the writes. It treats the same damage with `bbolt surgery`, which
+// scripts/bbolt-binary.sh builds. A seed repeats exactly while the undamaged members stay in --cache. The faults are:
+// - not exact: a result that is called exact differs from the ledger.
+// - not covered, loss not announced: a key, a user or a lease differs, and the preview has not said that it may.
+// - left open: authentication was on, and the result needs no credentials.
+// - does not start: the server does not serve the result, or its pages fail `bbolt check`.
+// - called sound: the tool finds nothing, but the server or `bbolt check` fails, or the log has the last write of a key
+//   that differs.
+// - called damaged: the tool finds fault with its own result.
+// - tool failed: it crashes, gives up without a reason, or cannot apply its plan.
+// Damage that changes data and shows in none of these ways is counted as undetectable.
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';

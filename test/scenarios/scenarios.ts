@@ -1,3 +1,9 @@
+// A scenario puts three real servers, with TLS and narrow credentials, into a state such as a lost majority. It checks
+// what the commands report, and runs what they advise, except for advice with --host. List a new one in matrix.ts.
+//
+// A false "healthy" fails at once. After any other wrong answer the command is repeated for 45 seconds
+// (RAFT_INSPECTOR_SCENARIO_RETRY_MS), because a busy machine can cause an election. RAFT_INSPECTOR_SCENARIO_LOG=1
+// prints the commands.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import type { MemberList } from '../../src/engine/live/member-list.ts';

@@ -1,3 +1,10 @@
+// A host has the real systemd as pid 1, sshd, a login user `ops` with sudo, a server with TLS, and its data on a mount
+// point. It has no root login, and no Node unless it runs the embedded engine. A login finds no sed, grep, awk, find,
+// ps or gzip.
+//
+// The machines share the kernel and the clock of the real one. systemd boots none of the distribution's units and has
+// no D-Bus, so systemctl works only for root. A power-off kills every process, but loses no write that was not synced;
+// test/crash covers that.
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Context } from 'mocha';

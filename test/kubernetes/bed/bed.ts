@@ -1,3 +1,14 @@
+// A real Kubernetes in namespaces without a route out, whose laptop reaches only the API server. Its network plugin
+// ignores NetworkPolicies, unless `scripts/kubernetes-binaries.sh policies` has built kube-router for the tests that
+// need them.
+//
+// By default there is one node, whose health nothing watches. With `nodes: 3`, each node has its own kubelet,
+// containerd, network, zone and local volumes, and the control plane is separate. Pod n has its volume on node n, and
+// each node has two spare volumes; the workload options `onNodes` and `spareVolumes` change that.
+//
+// Packets to a node that is off or cut off get no answer. It becomes Unknown after 20 seconds, and its pods are evicted
+// 300 seconds later, or after `tolerationSeconds`. They are removed within 20 seconds of the taint out-of-service, and
+// about a minute after the deletion of the Node. A deleted Node registers again only when its kubelet restarts.
 import type { Context } from 'mocha';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { type Result, Running, waitFor } from '../../hosts/bed/processes.ts';

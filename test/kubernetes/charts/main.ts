@@ -1,4 +1,9 @@
 // `npm run test:charts -- <chart> [journey]…`: installs a published chart, and follows the tool through its journeys.
+//
+// It types only what the screens and the guide print, and writes its transcript to build/charts. The charts are not
+// part of the project. RAFT_INSPECTOR_CHARTS names a directory that has them unpacked, with archives of `docker save`
+// for the images that the bed lacks. The tool's own image is built into raft-inspector.tar there; delete that file
+// after a change.
 import fs from 'node:fs';
 import path from 'node:path';
 import { buildToolImage } from '../../containers/bed/tool-image.ts';

@@ -1,4 +1,6 @@
 // Real clusters go through ordinary events and repaired outages, and `doctor --log` reads their logs after each.
+//
+// RAFT_INSPECTOR_KEEP_LOGS=fixtures/logs/stories records the logs for the quick tests again.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';

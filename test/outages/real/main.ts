@@ -1,5 +1,13 @@
 // npm run test:outages:hosts -- [--product etcd] [--seeds 1-15] [--sample 8] [--story <text>]... [--jobs 2] [--logs <directory>]
 //   [--changes [--pods]] [--results <file>]
+//
+// Plays the simulator's stories, such as 3/lag:3,force:3, on real servers. A seed fixes the events but not who leads,
+// so a result can vary. --sample 8 takes eight stories with an attempt by hand and eight without, for each product.
+//
+// With --changes, a story names a change, one of its steps and an event at that step, as in
+// recover/start2/source-restart. A client keeps writing, and the operators type what the screens print. Harm is an
+// acknowledged write that is lost unannounced, a majority that is taken away unconfirmed, or two clusters or two
+// changes at once. With --results, a later run repeats only the stories that have not passed.
 import fs from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';

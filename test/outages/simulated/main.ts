@@ -1,5 +1,30 @@
 // npm run test:outages -- [--seeds 1-20000] [--job upgrade] [--story 3/lag:3,force:3] [--product vault] [--pods]
 //   [--events 0] [--plant stale-case]
+//
+// A seed draws a story of up to five faults among 1, 3 or 5 members. The simulator plays it on stand-ins for the
+// servers, and types the shipped commands, on virtual time. The jobs are recovery, member, upgrade, release, drill and
+// no-notes. Before and after any call of a command, a member may fail or return, the command may be killed, or a
+// colleague may step in; --events 0 disturbs nothing. These promises are checked against a ledger of acknowledged
+// writes:
+// 1. A write on a readable disk survives, or the preview and the last report say that it may not. No last copy is
+//    overwritten.
+// 2. No step takes away or forks a majority that the tool could have seen, unless the operator has confirmed that
+//    outage.
+// 3. Two commands never take steps in turn, and `recover run` lets no server join a neighbouring cluster.
+// 4. A printed `Next` is accepted in the state that printed it, unless its screen has named something to put right
+//    first.
+// 5. A command that has succeeded changes nothing when it is repeated. Drills and --replace act again.
+// 6. `doctor` and `recover run` agree. The cluster ends repaired, or needs a snapshot. A single ordinary fault gets no
+//    question.
+// 7. A bad release never reaches every member, and the printed rollback takes it back.
+//
+// In the job no-notes, the operator types only what follows `Next`, and attests only what is true. The old voters then
+// return, and must never meet the new servers.
+//
+// A single seed is shown step by step, with a letter for each host: L leads, f follows, ? has no leader, - is stopped,
+// . has no data, and x is out of reach. --plant takes a fault of faults.ts. bundle.ts lists the exports that a stand-in
+// replaces, and a new way to a host needs one too. Repositories, replays, salvages, seals, rehearsals, the readers of
+// files, the scripts on hosts, a drill's clients and a leader that is slow to notice a failure are not simulated.
 import { parseArgs } from 'node:util';
 import { parseStory } from '../story.ts';
 import { loadSimulator } from './bundle.ts';
