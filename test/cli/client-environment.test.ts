@@ -8,6 +8,7 @@ import {
   operatorCredentials,
   withProfile,
 } from '../../src/cli/cluster/live-flags.ts';
+import type { UsageError } from '../../src/engine/errors.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
 describe("the variables of the products' own clients", () => {
@@ -34,6 +35,22 @@ describe("the variables of the products' own clients", () => {
     assert.equal(connect('vault', { VAULT_TOKEN: 'own' }).token, 'own');
     assert.equal(connect('vault', { VAULT_TOKEN: 'own' }, { 'token-file': file }).token, 'of-file');
     assert.throws(() => connect('vault', {}, { 'token-file': write('two', 'a\nb') }), /the token and nothing else/);
+  });
+
+  it('say what stands around a token, and do not repeat it', () => {
+    for (const [text, problem] of [
+      ['"hunter2"', /has quotes around it$/],
+      ["export VAULT_TOKEN='hunter2'", /has a name before it$/],
+      ['CONSUL_HTTP_TOKEN=hunter2', /has a name before it$/],
+      ['SecretID:  hunter2', /has a name before it$/],
+      ['{"token":"hunter2"}', /has JSON around it$/],
+    ] as const) {
+      const isRight = ({ message, hint }: UsageError) => problem.test(message) && !(message + hint).includes('hunter2');
+      assert.throws(() => connect('vault', {}, { 'token-file': write('wrapped', `${text}\r\n`) }), isRight, text);
+      assert.throws(() => connect('vault', { VAULT_TOKEN: text }), isRight, text);
+    }
+    for (const token of ['c2VjcmV0dG9rZW4=', 'a=b', 'token'])
+      assert.equal(connect('consul', {}, { 'token-file': write('plain', token) }).token, token);
   });
 
   it("come after a profile's token, with hosts as with endpoints", () => {

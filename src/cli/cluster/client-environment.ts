@@ -56,9 +56,10 @@ export function readToken(file: string | undefined, client: ClientEnvironment | 
   return found ?? (tokenFile === null ? null : warnOfEmpty(tokenFile));
 }
 
-function readTokenFile(file: string): string | null {
-  const token = readTokenText(file, MAX_BYTES).trim();
-  if (/[^ -~]/.test(token)) throw notOnlyToken(file, token);
+/** Returns null for an empty file. @throws {UnreadableError} If it holds more than a token. */
+export function readTokenFile(file: string, maxBytes = MAX_BYTES): string | null {
+  const token = readTokenText(file, maxBytes).trim();
+  if (/[^ -~]/.test(token) || findWrapping(token) !== undefined) throw notOnlyToken(file, token);
   return token || null;
 }
 
@@ -73,17 +74,32 @@ function warnOfEmpty(file: string): null {
 
 const COPY_AGAIN = 'Copy the token again, as plain text';
 
-function notOnlyToken(file: string, text: string): UnreadableError {
-  const problem = describeOddCharacter(text);
-  const rule = 'has to hold the token and nothing else';
-  return new UnreadableError(file, problem === null ? rule : `${rule}, but it has ${problem}`, COPY_AGAIN);
+/** What is often saved together with a token. A server would answer only that the token is wrong. */
+const WRAPPINGS = [
+  { form: /^(["']).*\1$/, problem: 'quotes around it', hint: 'Remove the quotes. jq leaves them out with -r' },
+  { form: /^\{\s*"/, problem: 'JSON around it', hint: 'Take the token out of the JSON, for example with jq -r' },
+  {
+    form: /^(?:export +\w+|(?:\w*_)?(?:token|secret_?id|jwt)) *[=:]/i,
+    problem: 'a name before it',
+    hint: 'Remove the name, and the = or : after it',
+  },
+];
+
+function findWrapping(text: string): (typeof WRAPPINGS)[number] | undefined {
+  return WRAPPINGS.find(({ form }) => form.test(text));
 }
 
-/** @throws {UsageError} If the token of a variable has a character that is invisible, or that no request can carry. */
+function notOnlyToken(file: string, text: string): UnreadableError {
+  const { problem = describeOddCharacter(text), hint = COPY_AGAIN } = findWrapping(text) ?? {};
+  const rule = 'has to hold the token and nothing else';
+  return new UnreadableError(file, problem === null ? rule : `${rule}, but it has ${problem}`, hint);
+}
+
+/** @throws {UsageError} If a variable holds more than a token, or a character that is invisible or cannot be sent. */
 function checkVariable(token: string | undefined, name: string): string | undefined {
-  const problem = describeOddCharacter(token ?? '');
+  const { problem = describeOddCharacter(token ?? ''), hint = COPY_AGAIN } = findWrapping(token ?? '') ?? {};
   if (problem === null) return token;
-  throw new UsageError(`the token in ${name} has ${problem}`, COPY_AGAIN);
+  throw new UsageError(`the token in ${name} has ${problem}`, hint);
 }
 
 function describeOddCharacter(token: string): string | null {
@@ -121,7 +137,7 @@ export function renewableToken(file: string | undefined, env: NodeJS.ProcessEnv)
 }
 
 function readBearerToken(file: string): string {
-  const text = readTokenText(file, MAX_TOKEN_BYTES).trim();
+  const text = readTokenFile(file, MAX_TOKEN_BYTES) ?? '';
   const token = /^(?:Bearer +)?([!-~]+)$/.exec(text)?.[1];
   if (token === undefined) throw text === '' ? new UnreadableError(file, 'is empty') : notOnlyToken(file, text);
   return token;

@@ -5,7 +5,7 @@ import type { Connection } from '../../engine/live/connection.ts';
 import { DEFAULT_KIND, productNamed } from '../../engine/products/index.ts';
 import type { Product } from '../../engine/products/product.ts';
 import { orElse } from '../../engine/system/or-else.ts';
-import { readTokenText } from '../../engine/system/text-file.ts';
+import { readTokenFile } from '../cluster/client-environment.ts';
 import { openStatusReader } from '../../engine/sites/endpoints/ask-endpoint.ts';
 import { LOCAL_HOST } from '../../engine/sites/servers/local-server.ts';
 import { HealthReader } from '../../engine/workflows/doctor/cluster/health-reader.ts';
@@ -114,6 +114,6 @@ async function logIn({ title, data }: Product, connection: Connection, flags: Fl
   } = flags;
   if (role === undefined) return connection;
   if (data?.logIn == null) throw new UsageError(`--login-role cannot be used with ${title}`, 'Leave it out');
-  const jwt = readTokenText(file, MAX_JWT_BYTES).trim();
+  const jwt = readTokenFile(file, MAX_JWT_BYTES) ?? '';
   return { ...connection, token: await data.logIn(connection, { path: mount, role, jwt }) };
 }
