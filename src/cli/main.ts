@@ -7,6 +7,7 @@ import { manner } from './frame/output-options.ts';
 import { ClosedPipe, terminalWidth, writeAll } from './frame/output.ts';
 import { withoutSecrets } from './frame/hide-secrets.ts';
 import { noteCommandLine } from './frame/typed-command.ts';
+import { tidyValues } from './frame/typed-values.ts';
 import { nameFailedWrites } from '../engine/system/failed-writes.ts';
 
 /** Commands that are bundled into the program, instead of being read from the package's directory. */
@@ -34,7 +35,7 @@ export async function main(words: string[], root: URL, carried?: BundledCommands
     }
     if (asked.kind === 'command') run = { ...run, command: asked.id.replaceAll(':', ' ') };
     if (asked.kind === 'command' && !isHelp) {
-      await config.runCommand(asked.id, asked.argv);
+      await config.runCommand(asked.id, tidyValues(asked.argv, config.findCommand(asked.id, { must: true })));
       return;
     }
     const { help } = await import('./help/help.ts');

@@ -10,7 +10,6 @@ import {
   showKey,
   showValue,
 } from '../../src/cli/frame/escape.ts';
-import { parseSize } from '../../src/cli/flags/measure.ts';
 import { manner } from '../../src/cli/frame/output-options.ts';
 import { createProgressDisplay } from '../../src/cli/frame/progress.ts';
 import { createStyle, wantsColour, displayWidth } from '../../src/cli/render/style.ts';
@@ -18,7 +17,7 @@ import { columns } from '../../src/cli/render/table.ts';
 import { UsageError } from '../../src/engine/errors.ts';
 import { shellQuote as quote } from '../../src/engine/model/shell-quote.ts';
 import { command, formatCommand } from '../../src/engine/model/command.ts';
-import { parseDuration, showDuration, showSize } from '../../src/engine/model/measure-words.ts';
+import { parseDuration, parseSize, showDuration, showSize } from '../../src/engine/model/measure-words.ts';
 
 describe('measures', () => {
   const durations: [string, number][] = [
@@ -26,6 +25,7 @@ describe('measures', () => {
     ['5s', 5000],
     ['2m', 120_000],
     ['1h30m', 5_400_000],
+    ['1h30min', 5_400_000],
     ['1.5s', 1500],
     ['7d', 604_800_000],
   ];

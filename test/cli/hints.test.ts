@@ -6,7 +6,7 @@ import { correct } from '../../src/cli/hints/correct.ts';
 import { explainUnknown } from '../../src/cli/hints/explain.ts';
 import { nameOf } from '../../src/cli/hints/find-meaning.ts';
 import { FLAG_HABITS, MEANINGS } from '../../src/cli/hints/table.ts';
-import { ownFlag } from '../../src/cli/hints/typed-line.ts';
+import { ownFlag } from '../../src/cli/frame/typed-values.ts';
 import { formatCommand, type ToolCommand } from '../../src/engine/model/command.ts';
 import { ensureBuilt, ROOT, runCli, runJson } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -34,7 +34,8 @@ const GUESSES: readonly (readonly [string, string])[] = [
   ['doctor backup.db', 'snapshot verify backup.db'],
   ['doctor 10.0.0.1:2379', 'doctor --endpoint 10.0.0.1:2379'],
   ['doctor --host a b c', 'doctor --host a,b,c'],
-  ['kv get --host a b key', 'kv get key --host a,b'],
+  ['upgrade run --to 3.5.30 --host a b c d', 'upgrade run --help'],
+  ['upgrade 3.5.30 --hosts a, b, c --product Etcd', 'upgrade run --to 3.5.30 --host a,b,c --cluster-kind etcd'],
   ['logs etcd-1', 'doctor --host etcd-1'],
   ['bench write --product etcd', 'bench write --against etcd'],
   // etcdctl

@@ -6,7 +6,8 @@ import type { ReplayOptions } from '../../engine/operations/replay/plan.ts';
 import type { Retention } from '../../engine/workflows/repository/history/retention.ts';
 import { countFlag, flagsIn, textFlag, type Values, walDirFlag } from '../flags/common.ts';
 import { encryptionFlags, keysFrom } from '../flags/encryption.ts';
-import { parseTime, timeFlag } from '../flags/time.ts';
+import { recipientFlag } from '../flags/recipient.ts';
+import { parseTime, timeFlag, untilFlag } from '../flags/time.ts';
 
 const repository = flagsIn('REPOSITORY');
 const replay = flagsIn('REPLAY');
@@ -31,7 +32,7 @@ export const repoRestoreFlags = {
 
 export const repoWriteFlags = {
   repo: repoFlag,
-  recipient: repository.texts('<age1...>', 'Encrypt to this public age key (default: the keys of the last snapshot)'),
+  recipient: recipientFlag('REPOSITORY', 'Encrypt to this public age key (default: the keys of the last snapshot)'),
   'no-encryption': repository.toggle('Let a new repository in a bucket begin without encryption', {
     exclusive: ['recipient'],
   }),
@@ -96,9 +97,8 @@ export const beforeFlag = timeFlag({
 });
 
 export const targetFlags = {
-  until: Flags.integer({
+  until: untilFlag({
     helpGroup: 'REPLAY',
-    helpValue: '<index>',
     min: 0,
     exclusive: ['before'],
     summary: 'Last entry to apply',

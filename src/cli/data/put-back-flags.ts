@@ -4,7 +4,9 @@ import type { ToolCommand } from '../../engine/model/command.ts';
 import type { Finding } from '../../engine/model/finding.ts';
 import type { StateAsOf } from '../../engine/model/state-as-of.ts';
 import type { PutBackSource } from '../../engine/workflows/keys/put-back.ts';
-import { countFlag, flagsIn, textsFlag } from '../flags/common.ts';
+import { flagsIn, textsFlag } from '../flags/common.ts';
+import { recipientFlag } from '../flags/recipient.ts';
+import { untilFlag } from '../flags/time.ts';
 import { beforeFlag, keyRepoFlags, selectionFlags, sourceFlags } from './flags.ts';
 
 const copy = flagsIn('VAULT AND NOMAD');
@@ -16,7 +18,7 @@ const copyFlags = {
     '<file>',
     'Token for the copy of Vault, if the backup does not know yours; it is read after --unseal-command',
   ),
-  recipient: copy.texts('<age1...>', 'Encrypt the values that --overwrite replaces to this public age key'),
+  recipient: recipientFlag('VAULT AND NOMAD', 'Encrypt the values that --overwrite replaces to this public age key'),
 };
 
 export const restoreKeyFlags = {
@@ -35,7 +37,10 @@ export const restoreKeyFlags = {
     description:
       'Give one or more paths, separated by spaces; each may be [user@]host:path. For Vault and Nomad, the first is a snapshot, and the others add their logs',
   }),
-  until: countFlag(1, 'Put back the keys that existed after this entry, with the values that they had then', '<index>'),
+  until: untilFlag({
+    min: 1,
+    summary: 'Put back the keys that existed after this entry, with the values that they had then',
+  }),
   before: beforeFlag,
   ...copyFlags,
   ...keyRepoFlags,

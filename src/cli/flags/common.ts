@@ -1,8 +1,7 @@
 import { Args, Flags, type Interfaces } from '@oclif/core';
-import { parseSize } from './measure.ts';
 import type { Redaction } from '../frame/escape.ts';
 import { UsageError } from '../../engine/errors.ts';
-import { parseDuration } from '../../engine/model/measure-words.ts';
+import { parseDuration, parseSize } from '../../engine/model/measure-words.ts';
 
 export const FORMATS = ['table', 'json', 'ndjson', 'yaml', 'md'] as const;
 export type Format = (typeof FORMATS)[number];
@@ -39,6 +38,13 @@ export const choiceFlag = (options: readonly string[], summary: string) => Flags
 /** A flag with a text value that may be repeated. */
 export const textsFlag = (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpValue, summary });
 
+/** A flag that may be repeated, and whose values may also be separated by commas. */
+export const listFlag = (helpValue: string, summary: string, more: ListOptions = {}) =>
+  Flags.string({ ...REPEATABLE, delimiter: ',', helpValue, summary, ...more });
+type ListOptions = Pick<Partial<Interfaces.OptionFlag<string>>, 'helpGroup' | 'options' | 'dependsOn'> & {
+  parse?: (text: string) => Promise<string>;
+};
+
 /** `--check`. An unset variable gives an empty command, which the shell would let pass. */
 export const checkFlag = (summary: string, more: { helpGroup?: string } = {}) =>
   Flags.string({ ...REPEATABLE, helpValue: '<command>', summary, ...more, parse: refuseEmptyCheck });
@@ -61,8 +67,9 @@ export function flagsIn(helpGroup: string) {
     Flags.string({ helpGroup, helpValue, summary, ...(description && { description }) });
   return {
     text,
-    texts: (helpValue: string, summary: string, options?: readonly string[]) =>
-      Flags.string({ ...REPEATABLE, helpGroup, helpValue, summary, ...(options && { options }) }),
+    texts: (helpValue: string, summary: string) => Flags.string({ ...REPEATABLE, helpGroup, helpValue, summary }),
+    list: (helpValue: string, summary: string, options?: readonly string[]) =>
+      listFlag(helpValue, summary, { helpGroup, ...(options && { options }) }),
     /** The first one is the default. */
     choice: <const T extends string>(options: readonly [T, ...T[]], summary: string) =>
       Flags.option({ options, default: options[0] })({ helpGroup, summary }),
@@ -111,7 +118,7 @@ export function splitCommas(words: readonly string[]): string[] {
 }
 
 const helpGroup = 'GLOBAL';
-const { text, texts, toggle } = flagsIn(helpGroup);
+const { text, list, toggle } = flagsIn(helpGroup);
 
 /** The flags that every command takes. A subclass lists only its own flags. */
 export const globalFlags = {
@@ -120,7 +127,7 @@ export const globalFlags = {
   'no-color': toggle('Turn colours off (NO_COLOR and TERM=dumb do the same)'),
   quiet: toggle('Do not print progress or suggested next steps to stderr', { exclusive: ['verbose'] }),
   verbose: toggle('Show long lists in full, and a stack trace when the tool itself fails'),
-  override: texts('<rule-id>', 'Override the refusal with this rule id, if the command allows it'),
+  override: list('<rule-id>', 'Override the refusal with this rule id, if the command allows it'),
   timeout: durationFlag({ helpGroup, summary: 'Give up after this long (exit 6): 250ms, 5s, 2m' }),
   redact: Flags.option({ options: ['none', 'values', 'all'] as const, default: 'values' as Redaction })({
     helpGroup,

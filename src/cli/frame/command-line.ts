@@ -39,7 +39,10 @@ export function withoutHelp(words: readonly string[]): string[] {
 
 function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
   let start = 0;
-  while ((words[start] ?? '').startsWith('-') && words[start] !== '--') start += takesValue(words[start] ?? '') ? 2 : 1;
+  while ((words[start] ?? '').startsWith('-') && words[start] !== '--') {
+    if (takesValue(words[start] ?? '')) start += 1;
+    start += countListWords(words.slice(start));
+  }
   const lead = words.slice(0, start);
   const rest = words.slice(start);
   const end = rest.findIndex((word) => word.startsWith('-'));
@@ -61,6 +64,15 @@ function find(words: readonly string[], { ids, flags }: Catalogue): Asked {
     const name = flag in flags ? flag : nearest(flag, Object.keys(flags));
     return name !== undefined && flags[name] === true && !flag.includes('=');
   }
+}
+
+/** The number of words in a list such as `a, b ,c`. It goes on as long as a comma stands between two words. */
+export function countListWords(words: readonly string[]): number {
+  const last = words.findIndex((word, at) => {
+    const next = words[at + 1];
+    return next === undefined || next.startsWith('-') || !(word.endsWith(',') || next.startsWith(','));
+  });
+  return Math.max(last + 1, 1);
 }
 
 /** The words before `--`: those after it are data. */

@@ -1,14 +1,12 @@
 import fs from 'node:fs';
-import { HIDDEN, hideCredentials, hideSecrets, looksLikeSecret } from '../../engine/model/secrets.ts';
+import { HIDDEN, hideCredentials, hideSecrets, looksLikeSecretFor } from '../../engine/model/secrets.ts';
 import { endsLikeKey } from '../../engine/raft/node/key-source.ts';
 import { mayBeToken } from '../../engine/system/text-file.ts';
 
 const KEY_COMMANDS = new Set<string | undefined>(['--encryption-key-command', '--unseal-command']);
 
-/** The form of the tokens of Consul and Nomad. */
-const UUID = /^\s*[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\s*$/i;
 const TOKEN_FILE = /^--(?:\w+-)?token-file$/;
-const KEY_FILE = /^--(?:(?:ca-|peer-)?(?:key|cert)|cacert|identity|kubeconfig)$/;
+const KEY_FILE = /^--(?:(?:ca-|peer-)?(?:key|cert)|cacert|identity|recipient|kubeconfig)$/;
 
 /** Replaces the values of flags for which `isHidden` holds, whether they follow an equals sign or are the next word. */
 function hideValues(words: readonly string[], isHidden: (flag: string, value: string) => boolean): string[] {
@@ -28,9 +26,7 @@ export function withoutMisplacedSecrets(words: readonly string[]): string[] {
   return hideValues(withoutAnswer, (flag, value) => {
     // A password can have any form.
     if (flag === '--sudo-password-file') return value !== '-' && !fs.existsSync(value);
-    const isOfToken = TOKEN_FILE.test(flag);
-    const isSecret = looksLikeSecret(value) || (isOfToken && UUID.test(value));
-    return (isOfToken || KEY_FILE.test(flag)) && isSecret && !fs.existsSync(value);
+    return (TOKEN_FILE.test(flag) || KEY_FILE.test(flag)) && looksLikeSecretFor(flag, value) && !fs.existsSync(value);
   });
 }
 

@@ -24,7 +24,7 @@ export interface OutputOptions {
  */
 export function manner(argv: readonly string[] = process.argv.slice(2)): OutputOptions {
   const words = wordsBeforeData(argv);
-  const asked = FORMATS.find((format) => format === valueIn(words, '--format')) ?? 'table';
+  const asked = FORMATS.find((format) => format === valueIn(words, '--format')?.toLowerCase()) ?? 'table';
   const format = words.includes('--json') ? 'json' : asked;
   const [verbose, noColour] = [words.includes('--verbose'), words.includes('--no-color')];
   const look = (fd: 1 | 2): Pick<OutputOptions, 'style' | 'colour'> => {

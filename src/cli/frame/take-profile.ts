@@ -63,6 +63,9 @@ async function withDrillFile(line: CommandLine): Promise<CommandLine> {
 async function parseValue(flag: Interfaces.Flag<unknown>, value: Supplied[string]): Promise<unknown> {
   if (flag.type === 'boolean') return true;
   const parse = flag.parse as (text: string, context: unknown, flag: unknown) => Promise<unknown>;
-  const parsed = await Promise.all([value].flat().map((word) => parse(String(word), {}, flag)));
+  const words = [value].flat().map(String);
+  const values =
+    flag.delimiter === undefined ? words : words.flatMap((word) => word.split(',').map((each) => each.trim()));
+  const parsed = await Promise.all(values.map((word) => parse(word, {}, flag)));
   return flag.multiple === true ? parsed : parsed[0];
 }

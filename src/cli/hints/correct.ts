@@ -7,9 +7,10 @@ import { shellQuote } from '../../engine/model/shell-quote.ts';
 import { orElse } from '../../engine/system/or-else.ts';
 import { splitCommas } from '../flags/common.ts';
 import { withoutSecrets } from '../frame/hide-secrets.ts';
+import { type Definition, type FlagDefinition, ownFlag, readValues } from '../frame/typed-values.ts';
 import { nameOf } from './find-meaning.ts';
 import { FLAG_HABITS, type FlagHabit, MAIN_VALUES, STRAY_WORDS, type WordForm } from './table.ts';
-import { type Definition, type FlagDefinition, ownFlag, similarName, splitLine, type TypedFlag } from './typed-line.ts';
+import { similarName, splitLine, type Typed, type TypedFlag } from './typed-line.ts';
 
 export interface Correction {
   /** Null if something that was typed has no place in it. Without that, the command could do something else. */
@@ -61,10 +62,11 @@ class Draft {
 
   read(words: readonly string[]): void {
     let list: string | undefined;
-    for (const typed of splitLine(words, (name, next) => this.takesValue(name, next))) {
+    const line = splitLine(words, (name, next) => this.takesValue(name, next));
+    for (let typed = line.shift(); typed !== undefined; typed = line.shift()) {
       if (typed.kind === 'word') this.args.push({ text: typed.text, list });
       else {
-        const name = this.addFlag(typed);
+        const name = this.addFlag(typed, line);
         list = LISTS.find((each) => each === name);
       }
     }
@@ -128,8 +130,8 @@ class Draft {
     return found !== undefined && ('names' in found ? found.isSwitch !== true : found.type === 'option');
   }
 
-  /** Returns the name of the flag that it has become. */
-  private addFlag(typed: TypedFlag): string | undefined {
+  /** Returns the name of the flag that it has become. The words that continue its value are taken from `rest`. */
+  private addFlag(typed: TypedFlag, rest: Typed[]): string | undefined {
     const found = this.resolve(typed.name, typed.value);
     if (found === undefined) {
       this.isComplete = false;
@@ -141,7 +143,14 @@ class Draft {
     const name = typed.value?.startsWith('s3://') === true && this.has('repo') ? 'repo' : spelled;
     const isRight = ownFlag(this.definition, typed.name) !== undefined && /^(?:--..|-.$)/.test(typed.spelling);
     if (!isRight) this.meant.push(name);
-    this.set(name, typed.value);
+    const flag = this.definition.flags[name];
+    if (flag === undefined || typed.value === undefined) this.set(name, typed.value);
+    else {
+      const following = rest.map((each) => (each.kind === 'word' ? each.text : '--'));
+      const { values, count } = readValues([typed.value, ...following], flag, this.definition);
+      for (const value of values) this.set(name, value);
+      rest.splice(0, count - 1);
+    }
     return name;
   }
 
@@ -170,7 +179,7 @@ class Draft {
       else this.isComplete = false;
       return;
     }
-    if (value !== undefined && flag.options?.includes(value) === false) this.isComplete = false;
+    if (value?.split(',').some((each) => flag.options?.includes(each) === false) === true) this.isComplete = false;
     const isUsable = value !== undefined && (name !== 'keep-within' || this.isPeriod(value));
     const shown = !isUsable ? undefined : withoutSecrets([`--${name}`, value])[1];
     const earlier = this.flags.get(name);
@@ -188,14 +197,14 @@ class Draft {
     return this.definition.strict === false ? Infinity : Object.keys(this.definition.args).length;
   }
 
-  /** `--host a b c` */
+  /** `--host a b c`. If the command takes arguments, nothing shows where the list ends. */
   private joinLists(): void {
-    let surplus = this.args.length - this.room;
+    if (this.args.length <= this.room) return;
     this.args = this.args.filter(({ text, list }) => {
-      if (list === undefined || surplus <= 0 || looksLikeSecret(text)) return true;
-      surplus -= 1;
-      this.set(list, text);
+      if (list === undefined || looksLikeSecret(text)) return true;
       this.notes.push(`Separate the values of --${list} with commas`);
+      if (this.room === 0) this.set(list, text);
+      else this.isComplete = false;
       return false;
     });
   }
@@ -222,7 +231,8 @@ class Draft {
       this.isComplete = false;
       return;
     }
-    this.set(name, name === 'statefulset' ? toStatefulSet(text) : text);
+    const value = name === 'cluster-kind' ? text.toLowerCase() : text;
+    this.set(name, name === 'statefulset' ? toStatefulSet(value) : value);
     this.meant.push(name);
     if (name === 'host') this.notes.push('For containers use --container, and for Kubernetes --statefulset');
   }
@@ -242,7 +252,7 @@ class Draft {
     const kinds = this.definition.flags['cluster-kind'];
     const stat = orElse(() => fs.statSync(text), null);
     if (text.startsWith('s3://')) return 'bucket';
-    if (kinds?.type === 'option' && kinds.options?.includes(text) === true) return 'product';
+    if (kinds?.type === 'option' && kinds.options?.includes(text.toLowerCase()) === true) return 'product';
     if (stat?.isDirectory() === true) return 'directory';
     if (/\.(?:db|snap|snapshot)$/.test(text)) return 'snapshot';
     if (stat !== null || text === '-' || /\.(?:log|txt|json|out|gz|ya?ml)$/.test(text)) return 'file';

@@ -5,9 +5,9 @@ import { looksLikeSecret } from '../../engine/model/secrets.ts';
 import { valueIn } from '../frame/command-line.ts';
 import { withoutSecrets } from '../frame/hide-secrets.ts';
 import type { Rejected } from '../frame/failure.ts';
+import type { Definition } from '../frame/typed-values.ts';
 import { correct } from './correct.ts';
 import { findMeaning, nameOf, otherMeaningOf, type Reading } from './find-meaning.ts';
-import type { Definition } from './typed-line.ts';
 
 interface Hint {
   readonly notes: readonly string[];

@@ -2,7 +2,8 @@
 import type { CommandId, ToolCommand } from '../../engine/model/command.ts';
 import { FLAG_TOPIC_NAMES } from '../frame/command-line.ts';
 import { FLAG_HABITS, LEADING_WORDS, type Meaning, MEANINGS, WEAK_WORDS } from './table.ts';
-import { type Definition, ownFlag, similarName, splitLine } from './typed-line.ts';
+import { type Definition, ownFlag } from '../frame/typed-values.ts';
+import { similarName, splitLine } from './typed-line.ts';
 
 export interface Reading extends Omit<Meaning, 'phrases'> {
   /** Whether the words are the command itself, mean it, or only look like it. */

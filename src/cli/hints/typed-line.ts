@@ -1,10 +1,5 @@
 // Splits a command line that the parser has rejected, with the flags of other tools in it.
-import type { Command } from '@oclif/core';
 import { nearest } from '../frame/command-line.ts';
-
-/** A command as the manifest describes it. */
-export type Definition = Pick<Command.Cached, 'id' | 'flags' | 'args' | 'strict'>;
-export type FlagDefinition = Definition['flags'][string];
 
 export interface TypedWord {
   readonly kind: 'word';
@@ -42,10 +37,6 @@ export function splitLine(words: readonly string[], takesValue: (name: string, n
     }
   }
   return typed;
-}
-
-export function ownFlag({ flags }: Definition, name: string): FlagDefinition | undefined {
-  return Object.values(flags).find((flag) => [flag.name, flag.char, ...(flag.aliases ?? [])].includes(name));
 }
 
 /** The name that was probably meant: one that is spelled almost alike, or the only one that begins in this way. */

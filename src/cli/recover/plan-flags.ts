@@ -10,7 +10,7 @@ import { parseHostPath } from '../../engine/sites/paths/host-path.ts';
 import { factFlags, type FactFlagValues } from './survey-pick.ts';
 
 const helpGroup = 'PLAN';
-const { choice, count, text, texts } = flagsIn(helpGroup);
+const { choice, count, text, list } = flagsIn(helpGroup);
 
 /** The help of `--bump-revision`, here and in `recover run`. */
 export const BUMP_SUMMARY =
@@ -30,7 +30,7 @@ export const planFlags = {
   ),
   'bump-revision': count(0, BUMP_SUMMARY),
   'self-address': text('<address>', "The source's new address for other members, if it changes"),
-  'new-address': texts(
+  'new-address': list(
     '<member>=<host:port>',
     'hashicorp/raft: new address of a voter, if all voters survived but moved; give one for each voter',
   ),

@@ -32,7 +32,7 @@ import { command, type Command, shellCommand } from '../../engine/model/command.
 import { type Evidence } from '../../engine/model/evidence.ts';
 import { freeName } from '../../engine/system/new-file.ts';
 
-const { count, text, texts, toggle } = flagsIn('WHAT YOU KNOW');
+const { count, text, list, toggle } = flagsIn('WHAT YOU KNOW');
 
 /** Facts that the operator knows and the data does not show. Every command that chooses a source takes them. */
 export const factFlags = {
@@ -41,19 +41,19 @@ export const factFlags = {
   'cluster-id': text('<id>', 'The cluster to recover, when the data is from several'),
   'seen-revision': count(0, 'Highest revision that a client or your monitoring has seen'),
   'seen-commit': count(0, 'Highest commit index that your monitoring has seen'),
-  acked: texts('<term:index>', 'Term and index of a write that a client saw acknowledged'),
-  restored: texts(
+  acked: list('<term:index>', 'Term and index of a write that a client saw acknowledged'),
+  restored: list(
     '<label>',
     'Treat the data of this member as an old or restored copy: it can be the source, but proves nothing about loss',
   ),
-  attest: texts(
+  attest: list(
     'no-membership-change',
     'Declare that the data contains the latest membership change, and that no later one was started',
     ['no-membership-change'],
   ),
   voters: count(1, 'Number of voters, if the membership cannot be read from the data'),
   dead: text('<a,b>', 'Members that will not come back'),
-  id: texts('<label>=<server id>', 'The server that this data belongs to, if the data does not say'),
+  id: list('<label>=<server id>', 'The server that this data belongs to, if the data does not say'),
 };
 
 export type FactFlagValues = Values<typeof factFlags>;

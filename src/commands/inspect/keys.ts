@@ -11,6 +11,7 @@ import {
 import { type KeysData, keysLines, type KeysRow, keyText, redactObject } from '../../cli/data/key-screens.ts';
 import { openFromFlags } from '../../cli/data/key-sources.ts';
 import { countFlag, givenFlags, profileFlag, textFlag } from '../../cli/flags/common.ts';
+import { untilFlag } from '../../cli/flags/time.ts';
 import { jsonValue } from '../../cli/flags/kv.ts';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
 import { escapeBytes } from '../../cli/frame/escape.ts';
@@ -47,9 +48,8 @@ exits 3 if the key does not exist.`;
     depth: countFlag(1, 'Group by this many parts of a key after the prefix (default 1)'),
     value: textFlag('<key>', 'Print the value of this key', { exclusive: ['prefix', 'namespace'] }),
     decode: textFlag('<command>', 'Pass the value through this program', { dependsOn: ['value'] }),
-    until: Flags.integer({
+    until: untilFlag({
       min: 0,
-      helpValue: '<index>',
       dependsOn: ['repo'],
       summary: 'With --repo: use the keys as they were after this entry',
     }),

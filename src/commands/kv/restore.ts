@@ -63,6 +63,7 @@ before the command ends.`;
     overwrite: Flags.boolean({ summary: 'Also replace keys that exist with another value; needs --confirm' }),
     include: Flags.string({
       ...REPEATABLE,
+      delimiter: ',',
       options: ['deleted-earlier', 'unproven', 'leased'],
       summary:
         'Also restore keys that were deleted before their folder, whose write may have failed, or that had a lease',

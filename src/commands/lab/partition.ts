@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core';
 import { type Answer, BaseCommand } from '../../cli/frame/base-command.ts';
-import { durationFlag, REPEATABLE, sizeFlag, textFlag, textsFlag } from '../../cli/flags/common.ts';
+import { durationFlag, listFlag, sizeFlag, textFlag } from '../../cli/flags/common.ts';
 import { labAnswer, labDirFlag, labFlags, orderLab } from '../../cli/practice/lab-frame.ts';
 import { UsageError } from '../../engine/errors.ts';
 import type { LabStatus } from '../../engine/workflows/lab/orders.ts';
@@ -26,15 +26,10 @@ them all. Clients connect to members directly and are not affected.`;
   static override commonFlags = ['isolate', 'groups', 'one-way', 'mode', 'delay', 'dir'];
   static override flags = {
     dir: labDirFlag,
-    isolate: Flags.string({
-      ...REPEATABLE,
-      delimiter: ',',
-      helpValue: '<id>',
-      summary: 'Cut this member off from all others',
-    }),
+    isolate: listFlag('<id>', 'Cut this member off from all others'),
     groups: textFlag('<a,b/c>', 'Let members reach only the others in their group'),
     bridge: textFlag('<id>', 'Split the other members in two (or into --groups); only this member reaches both sides'),
-    'one-way': textsFlag('<a:b>', 'Block messages from member a to member b'),
+    'one-way': listFlag('<a:b>', 'Block messages from member a to member b'),
     mode: Flags.option({ options: ['cut', 'stall'] as const })({ summary: 'How links break (default cut)' }),
     delay: durationFlag({ summary: 'Delay to add in each direction' }),
     jitter: durationFlag({ summary: 'Random extra delay, up to this much' }),

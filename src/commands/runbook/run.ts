@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core';
 import type { Answer } from '../../cli/frame/base-command.ts';
 import { ChangeCommand, changeFlags } from '../../cli/frame/change-command.ts';
-import { textsFlag } from '../../cli/flags/common.ts';
+import { listFlag, textsFlag } from '../../cli/flags/common.ts';
 import { toolProgram } from '../../cli/practice/lab-frame.ts';
 import { runbookLines } from '../../cli/render/runbook.ts';
 import { openRunbook } from '../../cli/runbook/file.ts';
@@ -54,8 +54,8 @@ recorded in the journal.`;
     execute: changeFlags.execute,
     step: Flags.boolean({ summary: 'Run one step, then stop' }),
     answer: textsFlag('<step>=<text>', 'Answer the question of a step'),
-    skip: textsFlag('<step>', 'Skip a step that you did by hand'),
-    repeat: textsFlag('<step>', 'Rerun an interrupted step'),
+    skip: listFlag('<step>', 'Skip a step that you did by hand'),
+    repeat: listFlag('<step>', 'Rerun an interrupted step'),
   };
 
   protected async execute(): Promise<Answer<RunbookRunReport>> {

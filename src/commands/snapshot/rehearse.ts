@@ -3,7 +3,7 @@ import path from 'node:path';
 import { Args, Flags } from '@oclif/core';
 import { copyHostFlags, CopyHostsOpener } from '../../cli/data/copy-hosts.ts';
 import type { CopyShellData } from '../../cli/data/copy-shell.ts';
-import { checkFlag, givenFlags, REPEATABLE, textFlag, type Values } from '../../cli/flags/common.ts';
+import { checkFlag, givenFlags, listFlag, textFlag, type Values } from '../../cli/flags/common.ts';
 import { keysFrom } from '../../cli/flags/encryption.ts';
 import { hiddenCommand } from '../../cli/flags/join.ts';
 import { rehearsalFlags, rehearsalOptions } from '../../cli/flags/rehearsal.ts';
@@ -80,11 +80,8 @@ because the server program is not installed or Vault stayed sealed.`;
       summary: 'Open a shell on the copy, in place of the test',
       exclusive: ['check', 'retire-check', 'label'],
     }),
-    'retire-check': Flags.string({
-      ...REPEATABLE,
-      helpValue: '<id>',
+    'retire-check': listFlag('<id>', 'First give up a check that has failed; doctor --repo shows its id', {
       dependsOn: ['repo'],
-      summary: 'First give up a check that has failed; doctor --repo shows its id',
     }),
     history: historyFlag('Directory of past drills, where the result is stored'),
     label: textFlag('<name>', `Name of this backup in the history, if you have several (default: ${DEFAULT_LABEL})`),

@@ -58,6 +58,14 @@ export function looksLikeSecret(word: string): boolean {
   return SECRET_FORMS.some((form) => form.test(word));
 }
 
+/** The form of the tokens of Consul and Nomad. */
+const UUID = /^\s*[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\s*$/i;
+
+/** The same, for the value of a flag or a key of a profile. Only where a token is wanted is a UUID taken for one. */
+export function looksLikeSecretFor(name: string, value: string): boolean {
+  return looksLikeSecret(value) || (name.endsWith('token-file') && UUID.test(value));
+}
+
 /** Applies `hideSecrets` to every string in a JSON value. */
 export function hideSecretsIn<T>(value: T): T {
   return mapStrings(value, hideSecrets);
