@@ -2,10 +2,11 @@
 import { CORE_SCHEMA, FAILSAFE_SCHEMA, loadAll, mergeTag, nullCoreTag } from 'js-yaml';
 import type { z } from 'zod';
 import { UsageError } from '../errors.ts';
+import { orElse } from './or-else.ts';
 import { parseTypedYaml } from './typed-yaml.ts';
 import { AliasError, withBoundedAliases } from './yaml-aliases.ts';
 import { findField, findLine } from './yaml-lines.ts';
-import { describeIssue, describeSyntax, type Path, valueAt } from './yaml-words.ts';
+import { describeIssue, describeSyntax, measureOf, type Path, valueAt } from './yaml-words.ts';
 
 const AS_WRITTEN = { schema: FAILSAFE_SCHEMA.withTags(mergeTag, nullCoreTag) };
 const TYPED = { schema: CORE_SCHEMA.withTags(mergeTag) };
@@ -37,7 +38,8 @@ export class YamlError extends UsageError {
 
 /**
  * Parses a YAML or JSON text and checks it against a schema. A value is the text that was written, as for `007` or
- * `5.30`, unless the schema wants a number or a switch there. Anchors and merge keys work.
+ * `5.30`, unless the schema wants a number or a switch there. A number of milliseconds or bytes may have a unit, and a
+ * choice may be in any case. Anchors and merge keys work.
  * @throws {YamlError}
  */
 export function readYaml<Schema extends z.ZodType>(text: string, schema: Schema, file: YamlFile): z.output<Schema> {
@@ -106,7 +108,7 @@ function findTypographic(value: unknown, prose: readonly string[], path: Path = 
   );
 }
 
-/** Puts a number or a switch wherever the schema has missed one. Returns whether that has changed the document. */
+/** Puts a number, a switch or a choice wherever the schema has missed one. Returns whether that has changed the document. */
 function convertScalars(issues: readonly z.core.$ZodIssue[], document: unknown, typed: unknown, above: Path = []) {
   let hasChanged = false;
   for (const issue of issues) {
@@ -115,12 +117,20 @@ function convertScalars(issues: readonly z.core.$ZodIssue[], document: unknown, 
       if (convertScalars(branch, document, typed, path)) hasChanged = true;
     const [written, key] = [valueAt(document, path), path.at(-1)];
     if (typeof written !== 'string' || key === undefined) continue;
-    const wanted =
-      issue.code === 'invalid_type' ? issue.expected : issue.code === 'invalid_value' && typeof issue.values[0];
-    const value = wanted === 'boolean' ? SWITCHES.get(written.toLowerCase()) : valueAt(typed, path);
-    if (typeof value !== wanted || typeof value === 'string') continue;
+    const value = convertScalar(issue, written, valueAt(typed, path), key);
+    if (value === undefined || value === written) continue;
     Reflect.set(valueAt(document, path.slice(0, -1)) as object, key, value);
     hasChanged = true;
   }
   return hasChanged;
+}
+
+/** Returns what the text stands for where the schema has rejected it, or undefined. */
+function convertScalar(issue: z.core.$ZodIssue, written: string, typed: unknown, key: PropertyKey): unknown {
+  const choices: readonly unknown[] =
+    issue.code === 'invalid_value' ? issue.values : 'options' in issue ? (issue.options ?? []) : [];
+  const wanted = issue.code === 'invalid_type' ? issue.expected : typeof choices[0];
+  if (wanted === 'boolean') return SWITCHES.get(written.toLowerCase());
+  if (wanted !== 'number') return choices.find((each) => String(each).toLowerCase() === written.toLowerCase());
+  return typeof typed === 'number' ? typed : orElse(() => measureOf(key, written)?.parse(written), undefined);
 }

@@ -1,6 +1,7 @@
 // Says in plain words what the YAML parser or a schema has objected to.
 import type { z } from 'zod';
-import { counted, showList } from '../model/measure-words.ts';
+import { counted, parseDuration, parseSize, showList } from '../model/measure-words.ts';
+import { HIDDEN, looksLikeSecret } from '../model/secrets.ts';
 import type { ParserError } from './typed-yaml.ts';
 
 export type Path = readonly PropertyKey[];
@@ -47,6 +48,17 @@ export function valueAt(document: unknown, path: Path): unknown {
   return path.reduce((holder, key) => (holder as Record<PropertyKey, unknown> | null | undefined)?.[key], document);
 }
 
+/** The name of a key says what its number counts. */
+const MEASURES = [
+  { key: /Ms$/, parse: parseDuration, takes: 'milliseconds, or a duration such as 30m' },
+  { key: /bytes/i, parse: parseSize, takes: 'bytes, or a size such as 64MiB' },
+];
+
+/** How to read text that stands where a number is wanted. There is no way for a number in quotes. */
+export function measureOf(key: PropertyKey | undefined, found: unknown): (typeof MEASURES)[number] | undefined {
+  return Number.isNaN(Number(found)) ? MEASURES.find((each) => each.key.test(String(key))) : undefined;
+}
+
 /** Describes the first problem that a schema has found. */
 export function describeIssue(
   issues: readonly z.core.$ZodIssue[],
@@ -55,7 +67,7 @@ export function describeIssue(
   const issue = deepest(issues);
   const path = issue?.path ?? [];
   if (issue?.code === 'unrecognized_keys') {
-    const shown = issue.keys.slice(0, MOST_KEYS).map((key) => `"${key.slice(0, MOST_CHARS)}"`);
+    const shown = issue.keys.slice(0, MOST_KEYS).map((key) => `"${showKey(key)}"`);
     const more = issue.keys.length > MOST_KEYS ? ` and ${issue.keys.length - MOST_KEYS} more` : '';
     return {
       path,
@@ -67,6 +79,11 @@ export function describeIssue(
   if (issue?.code === 'custom') return { path, problem: issue.message };
   if (issue === undefined || found === undefined) return { path, problem: 'is missing' };
   return { path, problem: found === null ? 'has no value' : describeExpected(issue, found) };
+}
+
+/** In `{token:abc}`, which lacks a space, the value is part of the key. */
+function showKey(key: string): string {
+  return looksLikeSecret(key) ? HIDDEN : key.replace(/([:=\s]).+/s, `$1${HIDDEN}`).slice(0, MOST_CHARS);
 }
 
 const KINDS: Readonly<Record<string, string>> = {
@@ -82,9 +99,10 @@ function describeExpected(issue: z.core.$ZodIssue, found: unknown): string {
   if (!/^(?:Invalid|Too) /.test(issue.message)) return issue.message;
   const amount = (limit: number | bigint): string =>
     typeof found === 'number' ? String(limit) : counted(Number(limit), Array.isArray(found) ? 'item' : 'character');
+  const measure = 'expected' in issue && issue.expected === 'number' ? measureOf(issue.path.at(-1), found) : undefined;
   switch (issue.code) {
     case 'invalid_type':
-      return `takes ${KINDS[issue.expected] ?? 'lines of the form "name: value"'}`;
+      return `takes ${measure?.takes ?? KINDS[issue.expected] ?? 'lines of the form "name: value"'}`;
     case 'invalid_value':
       return `takes ${showList(issue.values.map(String), 'or')}`;
     case 'too_small':

@@ -19,6 +19,27 @@ describe("the tool's own YAML files", () => {
     assert.equal(read('name: "“a”"').name, '“a”');
   });
 
+  it('take a choice in any case, and a unit for milliseconds and bytes', () => {
+    const fault = z.discriminatedUnion('kind', [
+      z.object({ kind: z.literal('kill') }),
+      z.object({ kind: z.literal('stop') }),
+    ]);
+    const schema = z
+      .object({ engine: z.enum(['etcd', 'vault']), fault, forMs: z.int().max(6e6), maxBytes: z.int() })
+      .partial();
+    const parse = (text) => readYaml(text, schema, { name: 'f.yaml', hint: '' });
+    assert.deepEqual(parse('engine: Vault\nfault: {kind: STOP}\nforMs: 1h30min\nmaxBytes: 64 KiB'), {
+      engine: 'vault',
+      fault: { kind: 'stop' },
+      forMs: 5_400_000,
+      maxBytes: 65_536,
+    });
+    assert.throws(() => parse('engine: Valut'), /engine: takes etcd or vault$/);
+    assert.throws(() => parse('forMs: 2h'), /forMs: takes at most 6000000$/);
+    assert.throws(() => parse('forMs: 1MB'), /forMs: takes milliseconds, or a duration such as 30m$/);
+    assert.throws(() => parse('maxBytes: 64M'), /maxBytes: takes bytes, or a size such as 64MiB$/);
+  });
+
   const wrong = [
     ['name: a\nitems:\n\t- all\n', /line 3: is not YAML: the line is indented with a tab$/],
     ['name: a\nitems:\n  - id: a\n   port: 1\n', /line 4: is not YAML: the indentation is wrong/],
@@ -41,6 +62,7 @@ describe("the tool's own YAML files", () => {
     ['items: []\n', /line 1: name: is missing$/],
     ['#\nname:\n', /line 2: name: has no value$/],
     ['name: a\nitems:\n- id: a\n  prot: hunter2\n', /line 4: items\.0: unknown key "prot"$/],
+    ['{name: a, token:hunter2}', /line 1: unknown key "token:<hidden>"$/],
     ['name: a\nitems:\n- port: "1"\n', /line 3: items\.0\.port: takes a number, without quotes$/],
     ['name: a\nitems:\n- all\n- port: 0\n', /line 4: items\.1\.port: takes at least 1$/],
     ['name: a\ritems:\r- size: 4\r', /line 3: items\.0\.size: takes 3 or 5$/],

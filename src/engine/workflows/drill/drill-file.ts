@@ -6,7 +6,7 @@ import { findLine } from '../../system/yaml-lines.ts';
 import { isRecord } from '../../model/is-record.ts';
 import { MACHINE_NAMES } from '../../model/machine-names.ts';
 import { ENGINES, PRACTICE_ENGINE } from './engines.ts';
-import { faultSchema, MAX_DRILL_MS, milliseconds } from './fault.ts';
+import { faultSchema, MAX_DRILL_MS } from './fault.ts';
 import { commandText } from '../../model/command.ts';
 
 /** Largest drill file, in bytes. */
@@ -31,17 +31,17 @@ const loadSchema = z.strictObject({
   /** The percentage of operations that are linearizable reads. */
   readPercent: z.int().min(0).max(90).default(10),
   /** Milliseconds of load before the first fault. */
-  warmupMs: milliseconds(z.int().min(200).max(600_000)).default(2000),
+  warmupMs: z.int().min(200).max(600_000).default(2000),
   /** How long a client waits for one answer. */
-  timeoutMs: milliseconds(z.int().min(50).max(60_000)).default(1500),
+  timeoutMs: z.int().min(50).max(60_000).default(1500),
 });
 
 const objectivesSchema = z.strictObject({
-  rtoMs: milliseconds(z.int().min(1)).optional(),
-  rpoMs: milliseconds(z.int().min(0)).optional(),
+  rtoMs: z.int().min(1).optional(),
+  rpoMs: z.int().min(0).optional(),
   rpoLost: z.int().min(0).optional(),
   rpoDuplicated: z.int().min(0).optional(),
-  electionMs: milliseconds(z.int().min(1)).optional(),
+  electionMs: z.int().min(1).optional(),
   failureRatePercent: z.number().min(0).max(100).optional(),
   replicaLag: z.int().min(0).optional(),
 });
@@ -80,8 +80,8 @@ export const drillSchema = z.strictObject({
       z.union([
         z.strictObject({
           preset: z.string(),
-          atMs: milliseconds(z.int().min(0).max(MAX_DRILL_MS)).optional(),
-          forMs: milliseconds(z.int().min(1).max(MAX_DRILL_MS)).optional(),
+          atMs: z.int().min(0).max(MAX_DRILL_MS).optional(),
+          forMs: z.int().min(1).max(MAX_DRILL_MS).optional(),
           target: z.string().optional(),
         }),
         faultSchema,

@@ -1,21 +1,9 @@
 import { z } from 'zod';
-import { parseDuration } from '../../model/measure-words.ts';
-import { orElse } from '../../system/or-else.ts';
 
 /** Longest fault or drill, in milliseconds: half an hour. */
 export const MAX_DRILL_MS = 1_800_000;
 
-/** A number of milliseconds, which may also be written with a unit, as in `30m`. */
-export function milliseconds(schema: z.ZodNumber) {
-  return z.preprocess((value, context) => {
-    if (typeof value !== 'string' || !Number.isNaN(Number(value))) return value;
-    const ms = orElse(() => parseDuration(value), null);
-    if (ms === null) context.addIssue({ code: 'custom', message: 'takes milliseconds, or a duration such as 30m' });
-    return ms;
-  }, schema);
-}
-
-const moment = milliseconds(z.int().min(0).max(MAX_DRILL_MS));
+const moment = z.int().min(0).max(MAX_DRILL_MS);
 
 /** The affected members: a member id, `all`, or a role at the time when the fault begins. */
 const target = z
@@ -29,7 +17,7 @@ const when = {
   /** Milliseconds after the load has settled. */
   atMs: moment.default(0),
   /** The duration. Afterwards, links are healed and members are restarted. */
-  forMs: milliseconds(z.int().min(1).max(MAX_DRILL_MS)).default(5000),
+  forMs: z.int().min(1).max(MAX_DRILL_MS).default(5000),
   target: target.default('leader'),
 };
 
@@ -58,8 +46,8 @@ export const faultSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('delay'),
     ...when,
-    delayMs: milliseconds(z.number().min(0).max(60_000)),
-    jitterMs: milliseconds(z.number().min(0).max(60_000)).default(0),
+    delayMs: z.number().min(0).max(60_000),
+    jitterMs: z.number().min(0).max(60_000).default(0),
     bytesPerSecond: z.int().min(1).nullable().default(null),
   }),
   /** This fraction of the target's messages is dropped, duplicated or reordered. */
@@ -78,7 +66,7 @@ export const faultSchema = z.discriminatedUnion('kind', [
       .array(z.enum(['raft', 'state', 'snapshots']))
       .min(1)
       .default(['raft']),
-    delayMs: milliseconds(z.number().min(0).max(60_000)).default(0),
+    delayMs: z.number().min(0).max(60_000).default(0),
     fails: z.enum(['ENOSPC', 'EIO']).nullable().default(null),
     lands: z.boolean().default(false),
   }),
@@ -87,19 +75,19 @@ export const faultSchema = z.discriminatedUnion('kind', [
     kind: z.literal('clock'),
     ...when,
     rate: z.number().min(0.1).max(10).default(1),
-    wallOffsetMs: milliseconds(z.int().min(-1e13).max(1e13)).default(0),
+    wallOffsetMs: z.int().min(-1e13).max(1e13).default(0),
   }),
   /** The target is cut off and joined again, over and over. */
   z.strictObject({
     kind: z.literal('flapping'),
     ...when,
-    everyMs: milliseconds(z.int().min(100).max(60_000)).default(1000),
+    everyMs: z.int().min(100).max(60_000).default(1000),
   }),
   /** The target is killed and started again, over and over. */
   z.strictObject({
     kind: z.literal('restart-storm'),
     ...when,
-    everyMs: milliseconds(z.int().min(300).max(60_000)).default(1000),
+    everyMs: z.int().min(300).max(60_000).default(1000),
   }),
 ]);
 

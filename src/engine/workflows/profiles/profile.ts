@@ -1,7 +1,9 @@
+import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { UnreadableError, UsageError } from '../../errors.ts';
 import { findObjectStoreScheme } from '../../model/repository-location.ts';
+import { HIDDEN, looksLikeSecretFor } from '../../model/secrets.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { orElse } from '../../system/or-else.ts';
 import { readTextFile } from '../../system/text-file.ts';
@@ -113,7 +115,12 @@ function withPaths(written: WrittenProfile, directory: string, env: NodeJS.Proce
     line.replace(/^\.\.?\//, (start) => `${shellQuote(path.resolve(directory, start))}/`);
   const { from, repo, check, spares, 'unseal-command': unseal } = written;
   const profile = { ...written };
-  for (const key of LOCAL_FILES) if (written[key] !== undefined) profile[key] = at(written[key]);
+  for (const key of LOCAL_FILES) {
+    const file = written[key];
+    if (file === undefined) continue;
+    // A secret that stands in place of its file must not reach a message as part of a path.
+    profile[key] = looksLikeSecretFor(key, file) && !fs.existsSync(at(file)) ? HIDDEN : at(file);
+  }
   if (repo !== undefined && findObjectStoreScheme(repo) === null) profile.repo = at(repo);
   if (check !== undefined) profile.check = check.map(script);
   if (unseal !== undefined) profile['unseal-command'] = script(unseal);

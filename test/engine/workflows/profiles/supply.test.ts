@@ -200,6 +200,16 @@ describe('a file of profiles', () => {
     assert.equal((await readProfile('b', env)).repo, 's3://b/c');
   });
 
+  it('does not pass on a secret that stands in place of its file', async () => {
+    const uuid = '5f1c0a52-1111-4222-8333-944455566677';
+    const text = `a: {token-file: ${uuid}, rehearse-token-file: hvs.${'A'.repeat(24)}, identity: AGE-SECRET-KEY-1A}`;
+    fs.writeFileSync(configFile(env), `profiles:\n  ${text}`);
+    assert.deepEqual(Object.values(await readProfile('a', env)), ['<hidden>', '<hidden>', '<hidden>']);
+    const file = path.join(path.dirname(configFile(env)), uuid);
+    fs.writeFileSync(file, '');
+    assert.equal((await readProfile('a', env))['token-file'], file);
+  });
+
   for (const [slip, problem] of [
     ['repository: x', /unknown key "repository"/],
     ['rto: soon', /rto: "soon" is not a duration/],
