@@ -73,7 +73,8 @@ describe('help', () => {
     const catalogue = { ids: all.map(({ id }) => id), flags: {} };
     for (const line of subjects.flatMap((id) => pageOf(id, all).examples.map((lines) => lines.at(-1) ?? ''))) {
       const typed = /raft-inspector (.*?)(?: [|>] .*|\))?$/.exec(line)?.[1] ?? '';
-      const { asked } = readCommandLine(typed.match(/'[^']*'|\S+/g) ?? [], catalogue);
+      const words = (typed.match(/'[^']*'|\S+/g) ?? []).map((word) => word.replace(/^'(.*)'$/, '$1'));
+      const { asked } = readCommandLine(words, catalogue);
       assert.ok(asked.kind === 'command', line);
       await assert.doesNotReject(Parser.parse(asked.argv, await definitionOf(asked.id)), line);
     }

@@ -11,7 +11,7 @@ export const recipientFlag = (helpGroup: string, summary: string) =>
 async function refuseOtherThanKey(word: string): Promise<string> {
   if (word === HIDDEN || looksLikeSecret(word))
     throw new UsageError(
-      'this looks like a private key or a token, and is not shown',
+      'the recipient looks like a private key or a token, and is not shown',
       'Give the public key, which begins with age1. age-keygen -y prints it for the file of a private key',
     );
   if (!/^age1[a-z\d]+$/.test(word) && fs.existsSync(word))

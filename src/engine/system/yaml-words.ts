@@ -13,6 +13,7 @@ const INDENT = 'Indent with spaces, and begin the keys or items that belong toge
 
 /** The first row that fits counts. The second pattern is for the line, up to the character at which the parser stopped. */
 const SYNTAX: readonly [reason: RegExp, line: RegExp, problem: string, advice: string][] = [
+  [/^/, /^`/, 'the line is a fence of Markdown', 'Remove the lines that begin with ```'],
   [/^duplicated mapping key/, /^/, 'this key is given twice', 'Keep one of the two'],
   [/^tab char|^bad indent|^end of the stream/, /^ *\t/, 'the line is indented with a tab', INDENT],
   [/^bad indentation/, /:\s.*:$/, 'the value contains a colon and a space', QUOTE],
@@ -104,7 +105,7 @@ function describeExpected(issue: z.core.$ZodIssue, found: unknown): string {
     case 'invalid_type':
       return `takes ${measure?.takes ?? KINDS[issue.expected] ?? 'lines of the form "name: value"'}`;
     case 'invalid_value':
-      return `takes ${showList(issue.values.map(String), 'or')}`;
+      return `takes ${showList(issue.values.map(String), 'or')}${issue.values.map(String).includes(String(found)) ? ', without quotes' : ''}`;
     case 'too_small':
       return `takes at least ${amount(issue.minimum)}`;
     case 'too_big':

@@ -55,6 +55,8 @@ describe("the tool's own YAML files", () => {
     ['#\nname: *hunter2\n', /line 2: is not YAML: a value that begins with \* is an alias/],
     ['#\nname: !hunter2\n', /line 2: is not YAML: a value that begins with ! is a tag$/],
     ['#\n---\nname: a\n---\nname: b\n', /line 4: a second document begins here$/],
+    ['```yaml\nname: a\n```\n', /line 1: is not YAML: the line is a fence of Markdown$/],
+    ['name: a\nitems:\n- size: "3"\n', /line 3: items\.0\.size: takes 3 or 5, without quotes$/],
     ['# nothing\n', /^f\.yaml: is empty$/],
     [`a0: &a0 x\n${BOMB}`, /line 5: its aliases expand to a document that is far too large$/],
     ['name: a\nitems: &a\n  - all\n  - *a\n', /line 4: an alias refers to itself/],
