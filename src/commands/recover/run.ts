@@ -374,7 +374,6 @@ function checkBackupFlags({ snapshot, repo, before, until, salvage, ...flags }: 
       '--keep and --salvage cannot be combined with a rewind, which uses the data of no host',
       'Leave them out, or leave out --before and --until',
     );
-  if (before !== undefined) parseTime(before);
 }
 
 function nameConfirmation({ clusterId, confirm }: RunReport): string {
