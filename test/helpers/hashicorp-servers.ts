@@ -23,6 +23,11 @@ export function olderBinary(product: HashicorpProduct): { binary: string } | { m
   return unpackedBinary(product, ['older']);
 }
 
+/** Vault 2. Only tests of the release tier may ask for it, because `.ci/run` does not download it. */
+export function newerVault(): { binary: string } | { missing: string } {
+  return unpackedBinary('vault', ['newer']);
+}
+
 function unpackedBinary(product: HashicorpProduct, words: string[]): { binary: string } | { missing: string } {
   try {
     const script = [path.join(ROOT, 'scripts/nomad-vault-binaries.sh'), ...words];

@@ -4,7 +4,13 @@ import fs from 'node:fs';
 import path from 'node:path';
 import type { UpgradeReport } from '../../src/engine/workflows/upgrade/upgrade-report.ts';
 import { ensureBuilt } from '../helpers/cli.ts';
-import { hashicorpBinary, type HashicorpProduct, HashicorpServers, olderBinary } from '../helpers/hashicorp-servers.ts';
+import {
+  hashicorpBinary,
+  type HashicorpProduct,
+  HashicorpServers,
+  newerVault,
+  olderBinary,
+} from '../helpers/hashicorp-servers.ts';
 import { cli } from '../helpers/lab.ts';
 import { RestartAgent } from '../helpers/restart-agent.ts';
 import { skipWithout } from '../helpers/skip-without.ts';
@@ -19,10 +25,11 @@ function versionOf(binary: string): string {
 
 describe('live: a rolling upgrade between versions', function () {
   this.timeout(300_000);
-  const root = temporaryDirectory('raft-inspector-upgrades-');
-  after(() => fs.rmSync(root, { recursive: true, force: true }));
+  const all = temporaryDirectory('raft-inspector-upgrades-');
+  after(() => fs.rmSync(all, { recursive: true, force: true }));
 
   async function upgrade(product: HashicorpProduct, old: string, recent: string): Promise<void> {
+    const root = fs.mkdtempSync(path.join(all, product));
     const servers = await HashicorpServers.start(product, old);
     const agent = await RestartAgent.start((name) => servers.restart(Number(/^s(\d)/.exec(name)?.[1]) - 1, recent));
     const run = async <T>(...words: string[]): Promise<T> => {
@@ -68,11 +75,12 @@ describe('live: a rolling upgrade between versions', function () {
   }
 
   // Most of the time they wait for members to stay well: side by side it passes once.
-  it('of Consul, Nomad and Vault', async function () {
+  it('of Consul, Nomad and Vault, also to Vault 2', async function () {
     const pairs = PRODUCTS.map((product) => {
       const [old, recent] = [olderBinary(product), hashicorpBinary(product)];
       return { product, old, recent };
     });
+    pairs.push({ product: 'vault', old: hashicorpBinary('vault'), recent: newerVault() });
     const work: Promise<void>[] = [];
     for (const { product, old, recent } of pairs) {
       if ('missing' in old) return skipWithout(this, old.missing);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { VaultCommands } from '../../src/engine/products/hashicorp/disk/vault-replay.ts';
+import { listRestoredEntries } from '../../src/engine/products/hashicorp/recover/restore.ts';
 import { withoutLeaderRecords } from '../../src/engine/products/hashicorp/recover/vault-leader.ts';
 import { startVault } from '../../src/engine/products/hashicorp/vault-server.ts';
 import { writeBoltStore } from '../../src/engine/products/hashicorp/write/bolt-store.ts';
@@ -81,7 +82,7 @@ describe('a rejected transaction of OpenBao that spans a snapshot', function () 
     const alone = path.join(root, 'alone');
     await whole.restore(rejected - 1, undefined, alone);
     fs.rmSync(path.join(alone, 'raft/raft.db'));
-    writeBoltStore(path.join(alone, 'raft/raft.db'), log.last.term, withoutLeaderRecords(log).entries());
+    writeBoltStore(path.join(alone, 'raft/raft.db'), log.last.term, listRestoredEntries(withoutLeaderRecords(log)));
     await withServer(alone);
     assert.notDeepEqual(valuesIn(readStored(alone)), valuesIn(whole.stateAt(rejected)));
   });

@@ -44,6 +44,8 @@ export interface RestoreRequest {
   readonly newLogin?: { readonly name: string; readonly password: string } | undefined;
   /** The server that will run on the result, if it was found on a host. */
   readonly server?: TargetServer | undefined;
+  /** Without `server`, the settings of the server that a copy stands for. They choose only the format of its files. */
+  readonly storeSettings?: TargetServer['settings'] | undefined;
   readonly overrides: readonly string[];
   readonly now: Date;
   readonly act: boolean;

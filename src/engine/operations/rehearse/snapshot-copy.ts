@@ -49,6 +49,7 @@ export interface SnapshotCopyOptions extends RehearsalServerOptions {
   readonly keys?: Keyring;
   readonly progress?: Progress | undefined;
   readonly newLogin?: RestoreRequest['newLogin'];
+  readonly storeSettings?: RestoreRequest['storeSettings'];
   /**
    * Beside which the server may run if this machine cannot isolate it or lacks its program. They have to stay open. A
    * function is called only then.
@@ -199,6 +200,7 @@ export class SnapshotCopy {
       // A bump hides the history, whose hash is what proves the state.
       bumpRevision: 0,
       newLogin: options.newLogin,
+      storeSettings: options.storeSettings,
       overrides: [UNVERIFIED],
       now: new Date(),
       act: true,

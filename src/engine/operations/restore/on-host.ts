@@ -29,7 +29,7 @@ export async function restoreOnHost(request: Omit<RestoreOrder, 'into'>, into: H
   const host = hostOf(into);
   const lock = request.act ? await lockHosts([host], `${operatorName()}, snapshot restore`) : null;
   try {
-    const { data, owner, server } = await describeTarget(host, into);
+    const { data, owner, server, storeSettings } = await describeTarget(host, into);
     const shown = `${into.host}:${data.dataDir}`;
     await refuseStops(server === null ? [] : [server]);
     await requireEmpty(data, shown, request.act);
@@ -41,7 +41,11 @@ export async function restoreOnHost(request: Omit<RestoreOrder, 'into'>, into: H
       );
     const built = path.join(scratchDirectory(), 'member');
     const found = server === null ? undefined : { host: host.name, settings: server.settings };
-    const report = await restoreSnapshot({ ...request, into: data.dataDir, server: found }, REAL_FILES, built);
+    const report = await restoreSnapshot(
+      { ...request, into: data.dataDir, server: found, storeSettings },
+      REAL_FILES,
+      built,
+    );
     if (request.act) {
       // Building can take minutes, and a server that was started meanwhile has made its own files.
       await requireEmpty(data, shown, true);
@@ -59,7 +63,7 @@ export async function restoreOnHost(request: Omit<RestoreOrder, 'into'>, into: H
 async function describeTarget(
   host: Host,
   into: HostPath,
-): Promise<{ data: HostData; owner: string; server: HostServer | null }> {
+): Promise<{ data: HostData; owner: string; server: HostServer | null } & Pick<RestoreOrder, 'storeSettings'>> {
   const given = pathForScript(into);
   const [[home = '/', owned = '', kind] = []] = splitRecords(
     await runTask(host, `look at ${given}`, shellScript('operations/restore/shell/look-at-target.sh'), [given]),
@@ -77,7 +81,8 @@ async function describeTarget(
   const own = uid === '' || uid === '0' ? null : name === 'UNKNOWN' ? uid : name;
   const user = own === null && isBeside ? found.data.owner : null;
   const data = { ...(server?.data ?? { host, dataDir, walDir: null, only: null }), owner: user };
-  return { data, owner: own ?? user ?? 'root', server };
+  // A directory beside the server's own is usually meant to take its place.
+  return { data, owner: own ?? user ?? 'root', server, storeSettings: isBeside ? found.settings : undefined };
 }
 
 /** @throws {RefusedError} `not-empty`, also if this call has just finished an interrupted restore. */

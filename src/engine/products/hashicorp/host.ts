@@ -17,6 +17,7 @@ import { CONSUL_IMAGES, VAULT_IMAGES } from './images.ts';
 import { SEAL_PLUGINS, SEALS } from './conditions.ts';
 import { addKeyServices } from './copy-conduct.ts';
 import { addListenerSettings, records } from './listener.ts';
+import { addLogStore, VAULT_WAL } from './log-store-setting.ts';
 import { addJoinList, consulSetting, nomadSetting, vaultSetting } from './file-settings.ts';
 import { CONSUL_TRIAL, NOMAD_TRIAL, VAULT_TRIAL } from './settings-trials.ts';
 
@@ -120,6 +121,8 @@ const vault: ServerProfile = {
           );
           if (value !== null) settings.set(name, value);
         }
+        // OpenBao has no raft-wal, and ignores the setting.
+        if (program !== 'vault') settings.delete(VAULT_WAL);
       },
     }),
   ),
@@ -168,6 +171,7 @@ function addNestedSettings(settings: Settings, document: ConfigurationDocument):
     settings.set(`consul.${name}`, value);
   addAgentTokenSetting(settings, document);
   addJoinList(settings, document.content);
+  addLogStore(settings, document.content);
   for (const name of ['backend', 'storage']) addVaultStorage(settings, 'storage', document.content[name]);
   for (const name of ['ha_backend', 'ha_storage']) addVaultStorage(settings, 'ha-storage', document.content[name]);
   addListenerSettings(settings, document);
@@ -196,9 +200,9 @@ function addVaultStorage(settings: Settings, name: string, block: unknown): void
   const own = first(content);
   if (kind === undefined || !isRecord(own)) return;
   settings.set(name, kind.toLowerCase());
-  for (const key of ['path', 'node_id']) {
+  for (const key of ['path', 'node_id', 'raft_wal']) {
     const value = own[key];
-    if (typeof value === 'string' || typeof value === 'number') settings.set(`${name}.${key}`, String(value));
+    if (['string', 'number', 'boolean'].includes(typeof value)) settings.set(`${name}.${key}`, String(value));
     else settings.delete(`${name}.${key}`);
   }
 }

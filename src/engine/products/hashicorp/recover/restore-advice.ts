@@ -6,18 +6,27 @@ import { shellQuote } from '../../../model/shell-quote.ts';
 import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import { OPENBAO } from '../client.ts';
 import type { RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
 import type { HashicorpKind } from '../live/api.ts';
+import { WAL_SETTING } from '../log-store-setting.ts';
 import { COPY_CONDUCT } from '../copy-conduct.ts';
 
 type StartAdvice = Pick<Recipe, 'start' | 'notes' | 'afterStart'>;
+
+interface RestoredFiles {
+  readonly into: string;
+  /** The directory of the server's files, relative to `into`. */
+  readonly below: string;
+  /** Null if the server's settings are not known. The log is then in raft.db. */
+  readonly store: RaftLayout['store'] | null;
+}
 
 interface RestoreAdvice {
   /** How to give `--id` and `--address`. */
   readonly identityHint: string;
   /** The setting that gives a server's Raft address, and its Raft port. */
   ownAddress(settings: ReadonlyMap<string, string>): { setting: string; port: string };
-  /** @param below The directory of the server's files, relative to `into`. */
-  start(server: RaftServer, into: string, snapshot: SnapshotFileReport, below: string): StartAdvice;
+  start(server: RaftServer, snapshot: SnapshotFileReport, files: RestoredFiles): StartAdvice;
 }
 
 export const RESTORE_ADVICE: Readonly<Record<HashicorpKind, RestoreAdvice>> = {
@@ -63,11 +72,16 @@ function withSettings(lines: readonly string[], command: string): string {
 }
 
 /** Consul has to listen at the address in its data, and does not start without `-bind` on a host with several. */
-function consulAdvice({ address }: RaftServer, into: string): StartAdvice {
+function consulAdvice(
+  { address }: RaftServer,
+  _snapshot: SnapshotFileReport,
+  { into, store }: RestoredFiles,
+): StartAdvice {
   const { host, ip, port } = splitAddress(address);
   const bind = ip === null ? '' : ` -bind ${shellQuote(host)}`;
+  const wal = store === 'raft-wal' ? ` -hcl ${shellQuote(WAL_SETTING.consul)}` : '';
   return {
-    start: `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === 8300 ? '' : ` -server-port ${port}`}`,
+    start: `consul agent -server -data-dir ${shellQuote(into)}${bind}${port === 8300 ? '' : ` -server-port ${port}`}${wal}`,
     notes: [
       'Start it without -bootstrap-expect above 1; its other settings as before. Only the ACL tokens from the time of the snapshot are valid',
       ...COPY_CONDUCT.consul.effects,
@@ -78,14 +92,17 @@ function consulAdvice({ address }: RaftServer, into: string): StartAdvice {
 
 function nomadAdvice(
   { address }: RaftServer,
-  into: string,
   { parts, needs = [] }: SnapshotFileReport,
-  below: string,
+  { into, below, store }: RestoredFiles,
 ): StartAdvice {
   const { host, ip, port } = splitAddress(address);
+  const ofServer = [
+    ...(below === '' ? [`data_dir = ${JSON.stringify(into)}`] : []),
+    ...(store === 'raft-wal' ? [WAL_SETTING.nomad] : []),
+  ];
   const settings = [
     `ports { http = ${port - 1} rpc = ${port} serf = ${port + 1} }`,
-    ...(below === '' ? [`server { data_dir = ${JSON.stringify(into)} }`] : []),
+    ...(ofServer.length === 0 ? [] : [`server { ${ofServer.join(' ')} }`]),
     'addresses { http = "127.0.0.1" }',
     `advertise { http = "127.0.0.1" rpc = "${address}" serf = "${host}:${port + 1}" }`,
     'consul { auto_advertise = false server_auto_join = false }',
@@ -103,6 +120,12 @@ function nomadAdvice(
       ...(needs.some(({ kind }) => kind === 'keystore')
         ? [`Before you start it, copy the keystore of an old server to ${path.posix.join(into, below, 'keystore')}`]
         : []),
+      ...(store === null
+        ? [
+            `The log is in raft.db, on which Nomad does not start with ${WAL_SETTING.nomad}. For such a server, ` +
+              'restore into its data directory with --into <host>:<path>, so that its settings are read',
+          ]
+        : []),
       ...COPY_CONDUCT.nomad.effects,
       `${COPY_CONDUCT.nomad.warning.message}. ${COPY_CONDUCT.nomad.warning.fix}`,
       `The start command below is for a first look: it uses no TLS, and serves the API at http://127.0.0.1:${port - 1}` +
@@ -111,14 +134,19 @@ function nomadAdvice(
   };
 }
 
-function vaultAdvice({ id, address }: RaftServer, into: string, { needs = [], fork }: SnapshotFileReport): StartAdvice {
+function vaultAdvice(
+  { id, address }: RaftServer,
+  { needs = [], fork }: SnapshotFileReport,
+  { into, store }: RestoredFiles,
+): StartAdvice {
   const program = fork === OPENBAO.name ? 'bao' : 'vault';
   const { ip, port } = splitAddress(address);
   // By default, Vault's cluster port is the one after its API port.
   const api = `127.0.0.1:${port - 1}`;
   const listenAt = ip === null ? `0.0.0.0:${port}` : address;
+  const wal = store === 'raft-wal' ? ` ${WAL_SETTING.vault}` : '';
   const settings = [
-    `storage "raft" { path = ${JSON.stringify(into)} node_id = ${JSON.stringify(id)} }`,
+    `storage "raft" { path = ${JSON.stringify(into)} node_id = ${JSON.stringify(id)}${wal} }`,
     `listener "tcp" { address = "${api}" cluster_address = "${listenAt}" tls_disable = true }`,
     `api_addr = "http://${api}" cluster_addr = "https://${address}" disable_mlock = true`,
   ];

@@ -10,15 +10,20 @@ import type { SnapshotFileReport } from '../../../model/snapshot-file.ts';
 import type { LogIndex, LogPosition } from '../../../model/raft.ts';
 import { FileSource, isFile } from '../../../system/file-source.ts';
 import type { RaftServer } from '../disk/configuration.ts';
+import type { RaftLayout } from '../disk/layout.ts';
 import { PROGRAM_NAMES } from '../disk/program.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
+import { LOG_TYPE, type NewLog } from '../disk/raft-log.ts';
+import { raftWalReader } from '../disk/raft-wal/reader.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { encodeConfigBucket } from '../disk/vault-state.ts';
 import type { HashicorpKind } from '../live/api.ts';
+import { chooseLogStore } from '../log-store-setting.ts';
 import { CONSUL_HEADER, NOMAD_HEADER } from '../snapshot/state-content.ts';
 import { StorageEntryReader } from '../snapshot/vault-entries.ts';
 import { writeBoltStore } from '../write/bolt-store.ts';
 import { snapshotId, streamSnapshot } from '../write/snapshot-files.ts';
+import { writeWalStore } from '../write/wal-store.ts';
 import { hostAdviceFor } from './host-advice.ts';
 import { addressProblem, isUuid } from './own-server.ts';
 import { RESTORE_ADVICE } from './restore-advice.ts';
@@ -41,6 +46,7 @@ interface Job {
   readonly server: RaftServer;
   readonly position: LogPosition;
   readonly log: ReplayedLog | undefined;
+  readonly store: RaftLayout['store'];
   readonly now: Date;
   /** The directory for the server's files, relative to the restored one. */
   readonly below: string;
@@ -82,11 +88,13 @@ export function hashicorpRecipe(
   if (snapshot.parts.length === 0 && product !== 'consul')
     throw badSnapshotError(snapshot, `holds a state that is not in the format of ${PROGRAM_NAMES[product]}`);
   const server = restoredServer(product, request);
+  const settings = request.server?.settings ?? request.storeSettings;
   const job: Job = {
     snapshot,
     server,
     position: { term, index },
     log: request.log,
+    store: chooseLogStore(product, settings),
     now: request.now,
     // A data_dir in Nomad's server block names that directory itself.
     below: product === 'nomad' && request.server?.settings.has('server.data-dir') !== true ? 'server' : '',
@@ -96,7 +104,11 @@ export function hashicorpRecipe(
   return {
     member: { id: server.id, name: null, addresses: [server.address], clusterId: null },
     hostAdvice: hostAdviceFor(product),
-    ...RESTORE_ADVICE[product].start(server, request.into, snapshot, job.below),
+    ...RESTORE_ADVICE[product].start(server, snapshot, {
+      into: request.into,
+      below: job.below,
+      store: settings === undefined ? null : job.store,
+    }),
     build: (directory) => BUILDERS[product](job, path.join(directory, job.below)),
     check: (directory, applied) => checkRestored(directory, product, job, applied),
   };
@@ -181,8 +193,22 @@ async function buildVault(job: Job, into: string): Promise<LogIndex> {
   return position.index;
 }
 
-function writeLogAndId({ position, server, log }: Job, into: string): void {
-  writeBoltStore(path.join(into, 'raft', 'raft.db'), (log?.last ?? position).term, log?.entries() ?? []);
+/**
+ * Commands keep their indexes, because later ones compare against them. Other entries become empty, so that the
+ * configuration of the restored snapshot stays in force.
+ */
+export function* listRestoredEntries(log: ReplayedLog | undefined): Generator<NewLog> {
+  for (const { index, term, kind, data, extensions = null } of log?.entries() ?? [])
+    yield kind === 'command'
+      ? { index, term, type: LOG_TYPE.command, data, extensions }
+      : { index, term, type: LOG_TYPE.noop, data: Buffer.alloc(0) };
+}
+
+function writeLogAndId({ position, server, log, store, now }: Job, into: string): void {
+  const [currentTerm, entries] = [(log?.last ?? position).term, listRestoredEntries(log)];
+  if (store === 'raft-wal')
+    writeWalStore(path.join(into, 'raft', 'wal'), { currentTerm, after: position.index, entries }, now);
+  else writeBoltStore(path.join(into, 'raft', 'raft.db'), currentTerm, entries);
   writeText(path.join(into, 'node-id'), server.id, 0o600);
 }
 
@@ -190,10 +216,11 @@ function writeLogAndId({ position, server, log }: Job, into: string): void {
 function checkRestored(
   directory: string,
   product: HashicorpKind,
-  { server, position, log }: Job,
+  { server, position, log, store }: Job,
   applied: LogIndex,
 ): CheckLine[] {
-  const { report, findings } = raftBoltdbReader.read(directory, { depth: 'full' });
+  const reader = store === 'raft-wal' ? raftWalReader : raftBoltdbReader;
+  const { report, findings } = reader.read(directory, { depth: 'full' });
   const wrong = findings.filter((finding) => finding.severity === 'error');
   const [snapshot] = report.snapshots;
   const voters = report.confState?.voters;

@@ -15,6 +15,7 @@ import { findConsul, startConsul } from '../consul-server.ts';
 import { COPY_CONDUCT } from '../copy-conduct.ts';
 import { layoutAt } from '../disk/layout.ts';
 import { APIS } from '../live/api.ts';
+import { WAL_SETTING } from '../log-store-setting.ts';
 import { isUuid } from '../recover/own-server.ts';
 import { agentCluster } from './lone-server.ts';
 import { type ComparedRecord, compareRecords, isSet } from './records.ts';
@@ -35,7 +36,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
     'performance { raft_multiplier = 1 }',
     ...COPY_CONDUCT.consul.listTamingSettings(found.version),
     // Without it, versions whose default is raft-boltdb start with an empty log.
-    ...(hasWal ? ['raft_logstore { backend = "wal" }'] : []),
+    ...(hasWal ? [WAL_SETTING.consul] : []),
   ];
   return {
     software: `Consul ${found.version}`,

@@ -21,6 +21,7 @@ import { COPY_CONDUCT } from '../copy-conduct.ts';
 import { layoutAt } from '../disk/layout.ts';
 import { APIS, parseAnswer } from '../live/api.ts';
 import { findNomad, startNomad } from '../nomad-server.ts';
+import { WAL_SETTING } from '../log-store-setting.ts';
 import { isUuid } from '../recover/own-server.ts';
 import { agentCluster, call } from './lone-server.ts';
 import { type ComparedRecord, compareRecords, isSet } from './records.ts';
@@ -51,10 +52,7 @@ export async function prepareRehearsal(copy: ServerCopy): Promise<Rehearsable | 
         dataDir: directory,
         name: 'raft-inspector-rehearsal',
         ports: { client, peer, gossip },
-        serverSettings: [
-          ...COPY_CONDUCT.nomad.listTamingSettings(),
-          ...(hasWal ? ['raft_logstore { backend = "wal" }'] : []),
-        ],
+        serverSettings: [...COPY_CONDUCT.nomad.listTamingSettings(), ...(hasWal ? [WAL_SETTING.nomad] : [])],
         awaitLeader: true,
         readyMs: copy.startMs ?? startTimeoutMs(directory),
         guard,

@@ -32,6 +32,7 @@ import { unlessThrown } from '../../../system/or-else.ts';
 import { runShell } from '../../../system/process.ts';
 import { waitUntil } from '../../../system/wait.ts';
 import { layoutAt } from '../disk/layout.ts';
+import { WAL_SETTING } from '../log-store-setting.ts';
 import { raftBoltdbReader } from '../disk/raft-boltdb/reader.ts';
 import { DATA_BUCKET } from '../disk/vault-pages.ts';
 import { VaultCommands } from '../disk/vault-replay.ts';
@@ -116,7 +117,7 @@ async function start(copy: ServerCopy, found: FoundVault, id: string): Promise<R
     configFile,
     storageSettings: [
       'performance_multiplier = 1',
-      ...(layoutAt(directory)?.store === 'raft-wal' ? ['raft_wal = "true"'] : []),
+      ...(layoutAt(directory)?.store === 'raft-wal' ? [WAL_SETTING.vault] : []),
     ],
     readyMs,
     guard,

@@ -7,8 +7,7 @@ import {
   writeFreshBolt,
 } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../model/raft.ts';
-import type { ReplicatedEntry } from '../../../model/reading.ts';
-import { LOG_TYPE } from '../disk/raft-log.ts';
+import type { NewLog } from '../disk/raft-log.ts';
 import { encodeMsgpackLog } from './msgpack-bytes.ts';
 
 const LOGS = 'logs';
@@ -47,19 +46,10 @@ export function rewriteBoltStore(from: string | null, into: string, name: string
   });
 }
 
-/**
- * Writes the log of a restored server. Commands keep their indexes, because later ones compare against them. Other
- * entries become empty, so that the configuration of the restored snapshot stays in force.
- */
-export function writeBoltStore(file: string, currentTerm: Term, entries: Iterable<ReplicatedEntry>): void {
+/** Writes a new file with a term, no vote, and these entries. */
+export function writeBoltStore(file: string, currentTerm: Term, entries: Iterable<NewLog>): void {
   function* logs(): Generator<BoltPair> {
-    for (const { index, term, kind, data, extensions = null } of entries) {
-      const content =
-        kind === 'command'
-          ? { type: LOG_TYPE.command, data, extensions }
-          : { type: LOG_TYPE.noop, data: Buffer.alloc(0) };
-      yield [boltCounter(index), encodeMsgpackLog({ index, term, ...content }, 'absent', 0)];
-    }
+    for (const entry of entries) yield [boltCounter(entry.index), encodeMsgpackLog(entry, 'absent', 0)];
   }
   writeStoredLog(file, currentTerm, logs());
 }

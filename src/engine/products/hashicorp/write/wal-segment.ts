@@ -19,15 +19,17 @@ import { goBinaryTime } from './msgpack-bytes.ts';
 const BATCH_BYTES = 1 << 20;
 const ALIGNMENT = 8;
 
-/** Encodes an entry without extensions in the library's own codec (raft-wal v0.4.2 codec.go `BinaryCodec`). */
+/** Encodes an entry in the library's own codec (raft-wal v0.4.2 codec.go `BinaryCodec`). */
 export function encodeBinaryLog(log: NewLog, unixMs: number): Buffer {
+  const extensions = log.extensions ?? Buffer.alloc(0);
   return Buffer.concat([
     varint(log.index),
     varint(log.term),
     varint(log.type),
     varint(log.data.length),
     log.data,
-    varint(0),
+    varint(extensions.length),
+    extensions,
     goBinaryTime(unixMs),
   ]);
 }
@@ -46,13 +48,16 @@ export function withBinaryData(payload: Uint8Array, log: Pick<RaftLog, 'data'>, 
 /** Rewrites a stored entry. It returns the same object for an entry that does not change. */
 export type EntryRewrite = (stored: Uint8Array) => Uint8Array;
 
-/** A new segment file. The entries from the older file in `keep` are written before `entry`. */
-export interface SegmentToWrite {
+interface SegmentShape {
   baseIndex: LogIndex;
   id: number;
   codec: number;
   /** The size of the file in bytes, which the library allocates in advance. */
   sizeLimit: number;
+}
+
+/** A new segment file. The entries from the older file in `keep` are written before `entry`. */
+export interface SegmentToWrite extends SegmentShape {
   keep: { file: string; name: string; to: LogIndex; rewrite?: EntryRewrite | undefined } | null;
   entry: Uint8Array | null;
 }
@@ -67,8 +72,32 @@ export function writeSegment(file: string, segment: SegmentToWrite): void {
   createSynced(file, 0o644, (fd) => {
     const frames = new FrameWriter(fd, segment);
     if (segment.keep !== null) copyEntries(frames, segment.baseIndex, segment.keep);
-    if (segment.entry !== null) frames.entry(segment.entry);
+    if (segment.entry !== null) {
+      frames.entry(segment.entry);
+      frames.commit();
+    }
     frames.finish();
+  });
+}
+
+/**
+ * Writes and syncs a segment file with the next of `entries`, until they end or the segment is full.
+ * @returns How many it holds, and the offset of its index if it is full.
+ */
+export function fillSegment(
+  file: string,
+  segment: SegmentShape,
+  entries: Iterator<Uint8Array>,
+): { count: number; indexStart: number | null } {
+  return createSynced(file, 0o644, (fd) => {
+    const frames = new FrameWriter(fd, segment);
+    let count = 0;
+    let indexStart: number | null = null;
+    for (let next; indexStart === null && (next = entries.next()).done !== true; count++)
+      indexStart = frames.entry(next.value);
+    if (count > 0) frames.commit();
+    frames.finish();
+    return { count, indexStart };
   });
 }
 
@@ -106,7 +135,7 @@ class FrameWriter {
 
   constructor(
     private readonly fd: number,
-    private readonly segment: SegmentToWrite,
+    private readonly segment: SegmentShape,
   ) {
     const header = Buffer.alloc(FILE_HEADER_BYTES);
     header.writeUInt32LE(SEGMENT_MAGIC, 0);
@@ -123,12 +152,13 @@ class FrameWriter {
     if (this.pendingBytes >= BATCH_BYTES) this.commit();
   }
 
-  /** One entry, committed at once. */
-  entry(payload: Uint8Array): void {
+  /** Adds an entry. If that fills the segment, it adds the index too, and returns the offset of its content. */
+  entry(payload: Uint8Array): number | null {
     this.frame(encodeFrame(FRAME.entry, payload.length, payload));
-    const reserve = FRAME_HEADER_BYTES + padded(this.offsets.length * 4);
-    if (this.offset + reserve + FRAME_HEADER_BYTES > this.segment.sizeLimit) this.index();
-    this.commit();
+    const indexStart = this.offset + FRAME_HEADER_BYTES;
+    if (indexStart + padded(this.offsets.length * 4) + FRAME_HEADER_BYTES <= this.segment.sizeLimit) return null;
+    this.index();
+    return indexStart;
   }
 
   commit(): void {

@@ -1,22 +1,29 @@
+import fs from 'node:fs';
+import path from 'node:path';
 import { z } from 'zod';
 import { counter, insidePath } from '../../../disk/target-kit.ts';
 import { RefusedError, CorruptDataError } from '../../../errors.ts';
 import { BoltFile } from '../../../formats/bbolt/file.ts';
-import { rewriteBolt, withKey } from '../../../formats/bbolt/write/fresh-file.ts';
+import { rewriteBolt, withKey, writeFreshBolt } from '../../../formats/bbolt/write/fresh-file.ts';
 import type { LogIndex, Term } from '../../../model/raft.ts';
 import { FileSource } from '../../../system/file-source.ts';
+import type { NewLog } from '../disk/raft-log.ts';
 import { BINARY_CODEC } from '../disk/raft-wal/frames.ts';
 import {
   readSegmentList,
   segmentFileName,
   type SegmentInfo,
   META_BUCKET,
+  META_FILE,
   META_KEY,
   STABLE_BUCKET,
   tailRow,
 } from '../disk/raft-wal/meta.ts';
+import { encodeBinaryLog, fillSegment } from './wal-segment.ts';
 
 const USUAL_SEGMENT_BYTES = 64 << 20;
+/** Go's zero time, which stands for an entry without a time. */
+const NO_TIME_MS = Date.parse('0001-01-01T00:00:00Z');
 
 /** The segment list of a `wal-meta.db`. `rows` are the stored objects, so that unknown fields are kept. */
 export interface WalList {
@@ -123,6 +130,45 @@ function newTail(
     removed: segments.slice(at + 1).map(({ file }) => file),
     firstKept: at < 0 ? baseIndex : (segments[0]?.MinIndex ?? baseIndex),
   };
+}
+
+/** A log for a new directory. Its entries follow `after` without a gap. */
+export interface NewWal {
+  readonly currentTerm: Term;
+  readonly after: LogIndex;
+  readonly entries: Iterable<NewLog>;
+}
+
+/** Writes a new log with a term and no vote. Full segments are sealed, and the last one is open, as the library needs. */
+export function writeWalStore(directory: string, wal: NewWal, now: Date, sizeLimit = USUAL_SEGMENT_BYTES): void {
+  fs.mkdirSync(directory, { mode: 0o700 });
+  const payloads = encodeInOrder(wal);
+  const time = now.toISOString();
+  const rows: ReturnType<typeof tailRow>[] = [];
+  for (let baseIndex = wal.after + 1; ;) {
+    const id = rows.length;
+    const file = path.join(directory, segmentFileName(baseIndex, id));
+    const { count, indexStart } = fillSegment(file, { baseIndex, id, codec: BINARY_CODEC, sizeLimit }, payloads);
+    const row = tailRow(id, baseIndex, BINARY_CODEC, time, sizeLimit);
+    baseIndex += count;
+    rows.push(indexStart === null ? row : { ...row, MaxIndex: baseIndex - 1, IndexStart: indexStart, SealTime: time });
+    if (indexStart === null) break;
+  }
+  const list = JSON.stringify({ NextSegmentID: rows.length, Segments: rows });
+  writeFreshBolt(path.join(directory, META_FILE), [
+    { name: META_BUCKET, items: [[Buffer.from(META_KEY), Buffer.from(list)]] },
+    { name: STABLE_BUCKET, items: [[Buffer.from('CurrentTerm'), walCounter(wal.currentTerm)]] },
+  ]);
+}
+
+/** The library finds an entry by its place in the segment, so a gap would give it the wrong ones. */
+function* encodeInOrder({ after, entries }: NewWal): Generator<Buffer> {
+  let last = after;
+  for (const entry of entries) {
+    if (entry.index !== last + 1) throw new Error(`entry ${entry.index} does not follow entry ${last}`);
+    last = entry.index;
+    yield encodeBinaryLog(entry, NO_TIME_MS);
+  }
 }
 
 /** Rewrites `wal-meta.db` with a new list, a new term or both, and keeps everything else. */

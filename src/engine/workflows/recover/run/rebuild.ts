@@ -387,7 +387,7 @@ async function rehearseRestore({ options, runCase, journal }: Steps, { replay }:
   let missing = null as MissingCredentials | null;
   const whileServing = async (copy: RunningCopy) => void (missing = await checkAgainstCopy(server, options, copy));
   const { token = null } = await options.access.connection([server]);
-  const own = { openReplay, newLogin, whileServing, token: () => token };
+  const own = { openReplay, newLogin, whileServing, token: () => token, storeSettings: server.settings };
   const { verdict, detail, restoreMs, checks } = await rehearseSnapshot({ ...request, ...own }).catch(
     (error: unknown) => {
       const isFull = error instanceof RefusedError && error.rule === 'no-space';
