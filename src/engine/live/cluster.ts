@@ -19,6 +19,8 @@ import type { RegistryCounts } from '../model/registry-counts.ts';
 /** The name of a product in the registry, as `--cluster-kind` takes it. */
 export type ClusterKind = string;
 
+export type PartKind = 'audit formats' | 'built-in logins' | 'built-in engines';
+
 /** Every call ends within its timeout, whatever the cluster does. */
 export interface CallOptions {
   readonly timeoutMs: number;
@@ -272,6 +274,8 @@ export interface LiveCluster {
   serverSetups?(options: CallOptions): Promise<ServerSetup[]>;
   /** The versions of the agents that run workloads and are not down. Null if there are no such agents, or no answer. */
   clientVersions?(options: CallOptions): Promise<string[] | null>;
+  /** The names of one kind of part that the cluster uses. Null if the product has no such parts, or does not answer. */
+  listInUse?(kind: PartKind, options: CallOptions): Promise<string[] | null>;
   /** Absent if no edition of the product has it. */
   voteMigration?(): VoteMigration;
   /** Absent if the operator promotes the members. */

@@ -37,7 +37,7 @@ export interface WayBack {
 /** What has to hold before a cluster enters a release line. */
 export interface Condition {
   readonly name: string;
-  /** The first `major.minor` that needs it. */
+  /** The first `major.minor` that needs it, or the first release if that is a patch. */
   readonly line: string;
   /** Set if it applies to this fork, and not to the product itself. */
   readonly fork?: string;

@@ -51,8 +51,10 @@ const STATUS_NEEDS_ROOT = [
 /** The first release of each line that lets only the root role move the leader. Later lines do so from the start. */
 const TRANSFER_NEEDS_ROOT: Readonly<Record<string, string>> = { '3.4': '3.4.42', '3.5': '3.5.28' };
 
+type FlagsByLine = Readonly<Record<string, { readonly names: RegExp; readonly all: string }>>;
+
 /** The flags with which a line no longer starts. */
-const REMOVED_FLAGS: Readonly<Record<string, { readonly names: RegExp; readonly all: string }>> = {
+const REMOVED_FLAGS: FlagsByLine = {
   '3.4': { names: /^(?:peer-)?ca-file$/, all: '--ca-file and --peer-ca-file' },
   '3.5': { names: /^(?:debug|log-output|log-package-levels)$/, all: '--debug, --log-output and --log-package-levels' },
   '3.6': {
@@ -62,6 +64,22 @@ const REMOVED_FLAGS: Readonly<Record<string, { readonly names: RegExp; readonly 
   '3.7': {
     names: /^(?:experimental-.*|discovery(?:-proxy)?)$/,
     all: '--experimental-*, --discovery and --discovery-proxy',
+  },
+};
+
+/** The flags that etcd v3.6.18 has, and v3.5.37 does not. v3.7.5 has added none. */
+const NEW_IN_3_6 = `
+  bootstrap-defrag-threshold-megabytes compact-hash-check-time compaction-batch-limit compaction-sleep-interval
+  corrupt-check-time discovery-(?:cacert|cert|endpoints|key|password|token|user|insecure-.*|keepalive-.*|.*-timeout)
+  distributed-tracing-.* downgrade-check-time enable-distributed-tracing feature-gates log-format max-learners
+  memory-mlock peer-skip-client-san-verification snapshot-catchup-entries warning-apply-duration
+  (?:experimental-)?warning-unary-request-duration watch-progress-notify-interval`;
+
+/** The flags that a line does not have yet, with which a downgrade to it does not start. */
+const LATER_FLAGS: FlagsByLine = {
+  '3.5': {
+    names: new RegExp(`^(?:${NEW_IN_3_6.trim().split(/\s+/).join('|')})$`),
+    all: 'the flags that 3.6 has added, such as --feature-gates and --log-format',
   },
 };
 
@@ -202,6 +220,7 @@ async function checkAuthentication(upgraded: UpgradedCluster): Promise<Preflight
 }
 
 function removedBy({ from, to }: VersionStep) {
+  if (canDowngrade(from, to)) return LATER_FLAGS[majorMinor(to)];
   return compareVersions(majorMinor(from), majorMinor(to)) < 0 ? REMOVED_FLAGS[majorMinor(to)] : undefined;
 }
 

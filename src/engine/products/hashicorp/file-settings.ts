@@ -13,7 +13,7 @@ const RETRY_JOIN = 'retry-join';
 export const SHADOWED_RETRY_JOIN = 'earlier.retry-join';
 /** Nomad does not start if its server block has `server_join` and one of these older settings. */
 const OLDER_JOIN_KEYS = ['retry_join', 'start_join', 'retry_max', 'retry_interval'];
-const HAS_OLDER_JOIN = 'server.has-older-join';
+export const HAS_OLDER_JOIN = 'server.has-older-join';
 
 /** Reads the addresses that an agent joins. Those in Nomad's client block are for the client alone. */
 export function addJoinList(settings: Settings, content: Readonly<Record<string, unknown>>): void {

@@ -22,6 +22,7 @@ import { type HashicorpKind, openApi, parseAs } from './live/api.ts';
 import { NO_BOOTSTRAP } from './membership.ts';
 
 const ASK_MS = 3000;
+const DENIED = 403;
 
 /** Returns the first answer of the endpoints, or null if there is none. */
 async function ask(
@@ -65,6 +66,22 @@ interface Gossip {
   readonly port: number;
   readonly identity: JoinRules['identity'];
   joinPath(address: string): string;
+  /** The gossip address of a new server. Absent if only that server is asked to join. */
+  ownAddress?(server: ServerDescription): string | null;
+}
+
+/**
+ * From 2.1 on, Nomad wants a token for a join, and a server without data knows no tokens. A member does, and gossip
+ * works in both directions.
+ * @see Nomad v2.1.1, command/agent/agent_endpoint.go (`AgentJoinRequest`)
+ */
+async function invite(gossip: Gossip, server: InstalledServer, cluster: JoinedCluster): Promise<string | null> {
+  const address = gossip.ownAddress?.(server) ?? null;
+  if (address === null) return null;
+  const answer = await ask(gossip.kind, cluster.connection, gossip.joinPath(address), { method: 'PUT' });
+  return answer?.status === DENIED
+    ? 'it waits for its retry_join, because a request to join needs a token with agent { policy = "write" }'
+    : null;
 }
 
 /** Consul and Nomad servers meet by gossip. The leader then adds the new one, and gives it a vote once it is stable. */
@@ -115,10 +132,10 @@ function gossipRules(gossip: Gossip): JoinRules {
     },
     initialise: null,
     // retry_join tries its addresses in turn, and waits 10 s for each host that is off the network.
-    async introduce(_server, own, cluster) {
+    async introduce(server, own, cluster) {
       const [first] = await findMembers(cluster);
-      if (first !== undefined) await ask(gossip.kind, own, gossip.joinPath(first.address), { method: 'PUT' });
-      return null;
+      const answer = first && (await ask(gossip.kind, own, gossip.joinPath(first.address), { method: 'PUT' }));
+      return answer?.status === DENIED ? invite(gossip, server, cluster) : null;
     },
     ways: joinWays[gossip.kind],
     seal: null,
@@ -159,6 +176,12 @@ const nomad = gossipRules({
     };
   },
   joinPath: (address) => `/v1/agent/join?address=${encodeURIComponent(address)}`,
+  ownAddress(server) {
+    const address = literalAddress(server, 'advertise.serf', 'addresses.serf', 'bind', 'bind-addr');
+    if (address === null) return null;
+    const { host, port } = splitAddress(address);
+    return joinAddress(host, port || Number(server.settings.get('ports.serf') ?? 4648));
+  },
 });
 
 const SEAL_STATUS = z.object({ sealed: z.boolean(), recoveryseal: z.boolean(), t: z.number(), progress: z.number() });

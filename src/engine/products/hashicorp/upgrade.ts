@@ -24,7 +24,7 @@ import type { HashicorpKind } from './live/api.ts';
 const CONSUL: ReleaseLines = {
   product: 'consul',
   lines:
-    '0.7 0.8 0.9 1.0 1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8 1.9 1.10 1.11 1.12 1.13 1.14 1.15 1.16 1.17 1.18 1.19 1.20 1.21 1.22 2.0'.split(
+    '0.7 0.8 0.9 1.0 1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8 1.9 1.10 1.11 1.12 1.13 1.14 1.15 1.16 1.17 1.18 1.19 1.20 1.21 1.22 2.0 2.1'.split(
       ' ',
     ),
   maxSteps: 2,
@@ -32,7 +32,7 @@ const CONSUL: ReleaseLines = {
 
 const NOMAD: ReleaseLines = {
   product: 'nomad',
-  lines: '0.8 0.9 0.10 0.11 0.12 1.0 1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8 1.9 1.10 1.11 2.0'.split(' '),
+  lines: '0.8 0.9 0.10 0.11 0.12 1.0 1.1 1.2 1.3 1.4 1.5 1.6 1.7 1.8 1.9 1.10 1.11 2.0 2.1'.split(' '),
   maxSteps: 2,
 };
 

@@ -10,7 +10,7 @@ import {
 } from '../../live/upgrade-rules.ts';
 import { listUnread } from '../../model/host-rules.ts';
 import { showList } from '../../model/measure-words.ts';
-import { compareVersions, majorMinor, parseVersion } from '../../model/version.ts';
+import { compareVersions, parseVersion, releaseOf } from '../../model/version.ts';
 import type { HostServer } from '../../sites/servers/find-server.ts';
 import { upgradeRules } from './version-rules.ts';
 
@@ -26,7 +26,7 @@ export function settingsOf(servers: readonly Pick<HostServer, 'host' | 'settings
 function listConditions({ kind, fork, from, to }: Subject): Condition[] {
   if (parseVersion(from) === null || parseVersion(to) === null) return [];
   const isEntered = (line: string): boolean =>
-    compareVersions(majorMinor(from), line) < 0 && compareVersions(line, majorMinor(to)) <= 0;
+    compareVersions(releaseOf(from), line) < 0 && compareVersions(line, releaseOf(to)) <= 0;
   return upgradeRules(kind).conditions.filter((each) => each.fork === fork && isEntered(each.line));
 }
 

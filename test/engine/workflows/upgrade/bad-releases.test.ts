@@ -9,6 +9,8 @@ import {
   withPresentMembers,
 } from '../../../../src/engine/workflows/upgrade/absent-members.ts';
 import { findReasonToStay } from '../../../../src/engine/operations/members/safe-to-stop.ts';
+import { addSettings } from '../../../../src/engine/sites/settings/documents.ts';
+import { parseHcl } from '../../../../src/engine/sites/settings/hcl.ts';
 import { checkSettings } from '../../../../src/engine/workflows/upgrade/conditions.ts';
 import {
   findFaults,
@@ -195,6 +197,27 @@ describe('the conditions of a release line', () => {
     assert.match(check(OLD, NEW, RAFT).obstacles[0]?.message ?? '', /disable_mlock.*vault-1/);
     assert.deepEqual(check('1.20.1', NEW, RAFT).obstacles, []);
     assert.deepEqual(check(OLD, '1.19.5', RAFT).obstacles, []);
+  });
+
+  const checkFile = (subject: Parameters<typeof checkSettings>[0], text: string) =>
+    checkSettings(subject, new Map([['one', addSettings(new Map(), parseHcl(text), 'server.hcl')]]));
+
+  it('include the join settings that Nomad 2.1 has removed', () => {
+    const count = (server: string) =>
+      checkFile({ kind: 'nomad', from: '2.0.7', to: '2.1.1' }, `server { ${server} }`).obstacles.length;
+    const blocks = ['retry_join = ["a"]', 'retry_max = 3', 'server_join { retry_join = ["a"] }'];
+    assert.deepEqual(blocks.map(count), [1, 1, 0]);
+  });
+
+  it('include the seal that OpenBao 2.5 has removed, and can begin with a patch release', () => {
+    const ofOpenBao = (from: string, to: string) =>
+      checkFile({ kind: 'vault', fork: 'openbao', from, to }, 'seal "aead" {}');
+    assert.match(ofOpenBao('2.4.4', '2.5.0').obstacles[0]?.message ?? '', /the seal aead/);
+    const names = (from: string, to: string) => ofOpenBao(from, to).checks.map(({ name }) => name);
+    assert.deepEqual(
+      [names('2.5.0', '2.5.2'), names('2.5.2', '2.5.3'), names('2.5.2', '2.6.0-beta20260622'), names('2.5.3', '2.6.2')],
+      [[], ['root tokens'], ['root tokens'], []],
+    );
   });
 });
 

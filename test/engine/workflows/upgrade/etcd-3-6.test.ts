@@ -64,6 +64,19 @@ describe('an upgrade to etcd 3.6, with a stand-in for its servers', () => {
     assert.deepEqual(await refusals('3.5.33'), []);
   });
 
+  it('is not taken back while a member has a flag that 3.5 lacks', async () => {
+    await start('3.6.14');
+    servers.workAs('3.5.0');
+    const { members } = await cluster.memberList(ASK);
+    const refusalsWith = (flag: string) => {
+      cluster.serverSetups = async () => members.map(({ id }) => ({ member: id, flags: [flag], legacyKeys: null }));
+      return refusals('3.5.33');
+    };
+    for (const flag of ['feature-gates', 'discovery-dial-timeout'])
+      assert.deepEqual(await refusalsWith(flag), ['flag-removed']);
+    for (const flag of ['discovery-srv', 'experimental-memory-mlock']) assert.deepEqual(await refusalsWith(flag), []);
+  });
+
   it('ends when all members work as 3.6, their data included', async () => {
     await start('3.5.32');
     const root = temporaryDirectory('raft-inspector-upgrade-');

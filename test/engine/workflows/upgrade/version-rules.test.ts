@@ -46,9 +46,12 @@ describe('steps between versions', () => {
       ['nomad', '1.11.3', '2.0.5'],
       ['nomad', '0.12.9', '1.1.0'],
       ['consul', '1.21.7', '2.0.1'],
+      ['consul', '2.0.4', '2.1.1'],
+      ['nomad', '1.11.3', '2.1.1'],
     ] as const)
       assert.deepEqual(rules(step[0], step[1], step[2]), []);
     assert.equal(checkVersionChange('consul', '1.20.6', '2.0.1')[0]?.hint, 'Upgrade to 1.22 first');
+    assert.equal(checkVersionChange('consul', '1.21.7', '2.1.1')[0]?.hint, 'Upgrade to 2.0 first');
     assert.equal(checkVersionChange('nomad', '1.9.7', '2.0.5')[0]?.hint, 'Upgrade to 1.11 first');
   });
 

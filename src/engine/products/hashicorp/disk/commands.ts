@@ -271,13 +271,13 @@ export const hashicorpDecoders: EntryDecoders = {
     Object.entries(BY_PROGRAM).find(([name]) => name === software?.name.toLowerCase())?.[1] ?? decodeRaftEntry,
 };
 
-/** Consul's message types, in log entries and in snapshots (consul agent/structs/structs.go, 1.8 to 1.20). */
+/** Consul's message types, in log entries and in snapshots (consul agent/structs/structs.go, 1.8 to 2.1). */
 export const CONSUL_TYPES = (
   'Register Deregister KVS Session ACL Tombstone CoordinateBatchUpdate PreparedQuery Txn Autopilot Area ACLBootstrap Intention ConnectCA ' +
   'ConnectCAProviderState ConnectCAConfig Index ACLToken ACLTokenDelete ACLPolicy ACLPolicyDelete ConnectCALeaf ConfigEntry ACLRole ' +
   'ACLRoleDelete ACLBindingRule ACLBindingRuleDelete ACLAuthMethod ACLAuthMethodDelete ChunkingState FederationState SystemMetadata ' +
   'ServiceVirtualIP FreeVirtualIP KindServiceName Peering PeeringDelete PeeringTerminateByID PeeringTrustBundle PeeringTrustBundleDelete ' +
-  'PeeringSecret RaftLogVerifierCheckpoint Resource UpdateManualVirtualIP'
+  'PeeringSecret RaftLogVerifierCheckpoint Resource UpdateManualVirtualIP Census FeatureGate'
 ).split(' ');
 
 /** Set on a type that an older server may skip (`structs.IgnoreUnknownTypeFlag`). */

@@ -2,6 +2,7 @@ import type { LookupFunction } from 'node:net';
 import { z } from 'zod';
 import type { MemberId } from '../../../model/raft.ts';
 import { type HttpRequest, HttpClient } from '../../../system/http.ts';
+import type { PartKind } from '../../../live/cluster.ts';
 import type { Scope, Connection } from '../../../live/connection.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { DETECT_MS } from '../../../live/client-conventions.ts';
@@ -40,6 +41,8 @@ export interface HashicorpApi {
   readonly unsealKeys?: Question<number>;
   /** The versions of the clients that are not down. Absent if no agents run workloads. */
   readonly clientVersions?: Question<string[]>;
+  /** Absent if the product has no mounts. */
+  readonly inUse?: Readonly<Record<PartKind, Question<string[]>>>;
   /** The settings of autopilot. */
   readonly autopilot: string;
   /** Asks whether the token may hand over the leadership. Null if listing the members or upgrading needs no less. */
@@ -84,6 +87,18 @@ function nomadRight({ path }: Call): string {
   if (path.startsWith(`${operator}/snapshot`))
     return 'a management token or, in newer releases, one with operator { capabilities = ["snapshot-save"] }';
   return path.startsWith(`${operator}/autopilot/`) ? 'a token with operator { policy = "read" }' : 'a management token';
+}
+
+const MOUNT = z.object({
+  type: z.string(),
+  options: z.object({ format: z.string().optional() }).nullish(),
+  // Only an external plugin has a checksum.
+  runningsha256: z.string().optional(),
+});
+const MOUNTS = z.object({ data: z.record(z.string(), MOUNT) }).transform(({ data }) => Object.values(data));
+
+function askMounts(path: string, name: (mount: z.output<typeof MOUNT>) => string | []): Question<string[]> {
+  return { path, read: (answer) => MOUNTS.safeParse(answer).data?.flatMap(name) ?? null };
 }
 
 function vaultRight({ path, method = 'GET' }: Call): string {
@@ -187,6 +202,11 @@ export const APIS: Readonly<Record<HashicorpKind, HashicorpApi>> = {
         const { data } = VAULT_SEAL.safeParse(status);
         return data === undefined ? null : data.recoveryseal ? 0 : data.t;
       },
+    },
+    inUse: {
+      'audit formats': askMounts('/v1/sys/audit', ({ options }) => options?.format ?? 'json'),
+      'built-in logins': askMounts('/v1/sys/auth', ({ type, runningsha256 }) => (runningsha256 ? [] : type)),
+      'built-in engines': askMounts('/v1/sys/mounts', ({ type, runningsha256 }) => (runningsha256 ? [] : type)),
     },
     autopilot: '/v1/sys/storage/raft/autopilot/configuration',
     mayHandOver: null,

@@ -14,6 +14,7 @@ import type {
   SilentMember,
   SnapshotOffer,
   VoteMigration,
+  PartKind,
   PromotionDelay,
 } from '../../../live/cluster.ts';
 import { askInTurn } from '../../../live/ask-in-turn.ts';
@@ -294,6 +295,10 @@ export class HashicorpCluster implements LiveCluster {
   async clientVersions(options: CallOptions): Promise<string[] | null> {
     const { clientVersions } = this.product;
     return clientVersions === undefined ? null : this.firstFact('clients', [clientVersions], options);
+  }
+
+  async listInUse(kind: PartKind, options: CallOptions): Promise<string[] | null> {
+    return this.product.inUse === undefined ? null : this.firstFact(kind, [this.product.inUse[kind]], options);
   }
 
   voteMigration(): VoteMigration {
