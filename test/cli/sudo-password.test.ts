@@ -3,7 +3,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { PasswordFile } from '../../src/cli/sudo/password-file.ts';
 import { command, formatCommand, suggestSudoPasswordFile } from '../../src/engine/model/command.ts';
-import { setSudoPasswordSource, type SudoOutcome, sudoPasswords } from '../../src/engine/sites/sudo-password.ts';
+import {
+  setSudoPasswordSource,
+  type OpenSudo,
+  type SudoOutcome,
+  sudoPasswords,
+} from '../../src/engine/sites/sudo-password.ts';
 import { saveProfile } from '../../src/engine/workflows/profiles/save-profile.ts';
 import { ensureBuilt, runCli, runProcess } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
@@ -113,7 +118,8 @@ describe('the password for sudo', () => {
     /** Opens a shell on each host at once, and returns the hosts that were given the password. */
     async function tryOn(names: string, accepting: string): Promise<string> {
       let tried = '';
-      const open = async (name: string): Promise<SudoOutcome> => {
+      const open = async (name: string, take: Parameters<OpenSudo>[0]): Promise<SudoOutcome> => {
+        if ((await take()) === null) return { kind: 'refused', words: '' };
         tried += name;
         await new Promise(setImmediate);
         return accepting.includes(name)
@@ -121,7 +127,7 @@ describe('the password for sudo', () => {
           : { kind: 'refused', words: '' };
       };
       await Promise.allSettled(
-        names.split('').map((name) => sudoPasswords().use({ name, destination: name }, () => open(name))),
+        names.split('').map((name) => sudoPasswords().use({ name, destination: name }, (take) => open(name, take))),
       );
       return tried;
     }
@@ -136,6 +142,17 @@ describe('the password for sudo', () => {
       assert.equal(await tryOn('abc', 'abc'), 'abc');
       assert.equal(await tryOn('a', ''), 'a');
       assert.equal(await tryOn('abc', ''), '');
+    });
+
+    it('goes to one sudo only if it has been changed, however many ask at once', async () => {
+      assert.equal((await tryOn('aabbc', 'abc')).length, 5);
+      assert.equal(await tryOn('aaabbc', ''), 'a');
+    });
+
+    it('does not wait for a host that has accepted it and is now silent', async () => {
+      await tryOn('ab', 'ab');
+      void sudoPasswords().use({ name: 'a', destination: 'a' }, () => new Promise(() => undefined));
+      assert.equal(await tryOn('bb', 'b'), 'bb');
     });
   });
 });

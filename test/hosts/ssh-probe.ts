@@ -34,6 +34,14 @@ const ACTIONS: Record<string, (host: Host) => Promise<unknown>> = {
     );
     return [...new Set(ends.map(({ stdout }) => stdout))];
   },
+  /** Runs the script, and then needs six more shells at once. */
+  async 'run-then-echo'(host) {
+    await host.run(SCRIPT);
+    const ends = await Promise.allSettled(
+      [1, 2, 3, 4, 5, 6].map(() => host.run('sleep 1; cat', [], { input: [Buffer.from('in')] })),
+    );
+    return [...new Set(ends.flatMap((end) => (end.status === 'rejected' ? end.reason.message : [])))];
+  },
   async many(host) {
     const script = 'sleep 0.1; echo "$SSH_CONNECTION"';
     const ends = await Promise.all(Array.from({ length: 20 }, () => host.run(script, [], { asLoginUser: true })));

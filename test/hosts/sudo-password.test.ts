@@ -77,8 +77,13 @@ describe('a password for sudo', function () {
     return { ...result, said };
   }
 
-  async function probe(action: string, targets: string[], file = PASSWORD_FILE): Promise<Record<string, any>> {
-    const env = { RAFT_INSPECTOR_SUDO_PASSWORD_FILE: file };
+  async function probe(
+    action: string,
+    targets: string[],
+    file = PASSWORD_FILE,
+    script = 'true',
+  ): Promise<Record<string, any>> {
+    const env = { RAFT_INSPECTOR_SUDO_PASSWORD_FILE: file, SCRIPT: script };
     const { stdout, stderr } = await bed.script('test/hosts/ssh-probe.ts', [action, ...targets], { env });
     assert.notEqual(stdout, '', stderr);
     assertNoPassword(stdout + stderr);
@@ -154,6 +159,60 @@ describe('a password for sudo', function () {
       assert.equal(outcomes[host].message, `sudo on ${host} does not accept the password`);
       await assertTriedOnce();
     });
+
+  for (const n of [1, 2]) {
+    const host = `etcd-${n}`;
+    /** Puts the account back as it was. */
+    const withAccount = async (work: () => Promise<void>): Promise<void> => {
+      const shadow = fs.readFileSync(bed.path(n, '/etc/shadow'));
+      await work().finally(() => fs.writeFileSync(bed.path(n, '/etc/shadow'), shadow));
+    };
+
+    it(`is tried once on ${host} after it has been changed there`, () =>
+      withAccount(async () => {
+        const outcomes = await probe('run-then-echo', [host], PASSWORD_FILE, 'echo ops:another | chpasswd -c SHA512');
+        assert.deepEqual(outcomes[host], [`sudo on ${host} does not accept the password`]);
+        await assertTriedOnce();
+      }));
+
+    it(`is reported as expired on ${host}, with a command that renews it`, () =>
+      withAccount(async () => {
+        await bed.root(
+          n,
+          'echo "password required pam_unix.so" | tee -a /etc/pam.d/sudo >/etc/pam.d/passwd; chage -d 0 ops',
+        );
+        const outcomes = await probe('run', ['etcd-1', 'etcd-2']);
+        assert.match(outcomes[host].message, new RegExp(`^the password of the login user on ${host} has expired`));
+        assert.equal(outcomes[`etcd-${3 - n}`].code, 0);
+        assert.deepEqual(await countFailures(), [0, 0]);
+        const { code, said } = await type(`raft-inspector recover run ${HOSTS} ${FILE}`);
+        assert.equal(code, 6, said);
+        assert.match(said, /has expired/);
+
+        const terminal = new Terminal(bed, /"(.*)"/.exec(outcomes[host].hint)![1]);
+        // Host 1 asks in German.
+        await terminal.answer(/Current password: |aktuelle\w* Passwort.*: /i, `${PASSWORD}\r`);
+        await terminal.answer(/New password: |neues Passwort.*: /i, 'a new Pass-w0rd\r');
+        await terminal.answer(/Retype new password: |erneut.*: /, 'a new Pass-w0rd\r');
+        await terminal.answer(/updated successfully|erfolgreich/, '');
+        await type('(umask 077; echo "a new Pass-w0rd" >renewed)');
+        assert.equal((await probe('run', [host], '/home/sre/renewed'))[host].code, 0);
+      }));
+  }
+
+  it('is reported as expired if sshd already refuses the command for that', async () => {
+    const files = ['/etc/shadow', '/etc/ssh/sshd_config'].map((file) => bed.path(3, file));
+    const before = files.map((file) => fs.readFileSync(file));
+    const reload = 'kill -HUP "$(pgrep -ox sshd)"';
+    try {
+      await bed.root(3, `sed -i 's/UsePAM no/UsePAM yes/' /etc/ssh/sshd_config; chage -d 0 ops; ${reload}`);
+      await waitFor('the refusal', async () => /expired/.test((await type('ssh etcd-3 true')).said));
+      assert.match((await probe('run', ['etcd-3']))['etcd-3'].message, /^the password .* on etcd-3 has expired/);
+    } finally {
+      for (const [at, file] of files.entries()) fs.writeFileSync(file, before[at]);
+      await bed.root(3, reload);
+    }
+  });
 
   for (const job of [
     'recover run --execute --confirm 00000000',

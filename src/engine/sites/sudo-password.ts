@@ -1,14 +1,12 @@
 // Decides when a host may be given the password for sudo. Hosts often share their accounts, and a few failures lock
-// one, so the password is tried on one host at a time, and a refusal ends the tries.
+// one, so the password is given to one sudo at a time, and a refusal ends the tries.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { InspectorError } from '../errors.ts';
 import { unlessFailed } from '../live/failures.ts';
+import { shellQuote } from '../model/shell-quote.ts';
 import { HostError } from './host.ts';
 import type { Unfinished } from './script.ts';
-
-/** For this long after a host has accepted the password, its sessions do not wait for each other. */
-const TRUSTED_MS = 60_000;
 
 export interface SudoPassword {
   readonly text: string;
@@ -33,8 +31,13 @@ export type SudoOutcome =
   | { readonly kind: 'opened'; readonly shell: ChildProcessWithoutNullStreams; readonly wasAsked: boolean }
   /** sudo has got the password, and has asked again or ended. `words` is its last line if it ended. */
   | { readonly kind: 'refused'; readonly words: string }
+  /** The password is right, but it has expired. `words` says so. */
+  | { readonly kind: 'expired'; readonly words: string }
   /** Nothing was learned about the password. */
   | { readonly kind: 'failed'; readonly end: Unfinished };
+
+/** Opens a shell. It calls `take` when sudo prompts, and ends that sudo without an answer if it gets null. */
+export type OpenSudo = (take: () => Promise<string | null>) => Promise<SudoOutcome>;
 
 /** A user on a host. */
 export interface Login {
@@ -54,7 +57,10 @@ class SudoPasswords {
   /** Whether sudo has asked for a password, by destination. */
   private readonly asks = new Map<string, boolean>();
   private verdicts: Verdicts | null = null;
+  /** The attempt on a host that has not accepted the password yet. */
   private trial: Promise<unknown> | null = null;
+  /** The attempt whose sudo has the password, and has not answered yet. */
+  private turn: Promise<unknown> | null = null;
   private readers = 0;
 
   constructor(private readonly source: SudoPasswordSource | null) {}
@@ -87,15 +93,11 @@ class SudoPasswords {
   }
 
   /** @throws {HostError} `sudo`, if this host refuses the password, or another has. */
-  async use(
-    login: Login,
-    open: (password: string) => Promise<SudoOutcome>,
-  ): Promise<Exclude<SudoOutcome, { kind: 'refused' }>> {
+  async use(login: Login, open: OpenSudo): Promise<Extract<SudoOutcome, { kind: 'opened' | 'failed' }>> {
     const verdicts = await this.read(login);
     for (;;) {
       this.checkMayTry(login, verdicts);
-      const acceptedAt = verdicts.acceptedAt.get(login.destination) ?? -Infinity;
-      if (performance.now() - acceptedAt < TRUSTED_MS) return this.attempt(login, verdicts, open);
+      if (verdicts.acceptedAt.has(login.destination)) return this.attempt(login, verdicts, open);
       if (this.trial === null) break;
       await this.trial;
     }
@@ -104,9 +106,37 @@ class SudoPasswords {
     return attempt;
   }
 
-  private async attempt(login: Login, verdicts: Verdicts, open: (password: string) => Promise<SudoOutcome>) {
+  /**
+   * The password may have been changed since a host accepted it, so each sudo waits at its prompt for the answer of the
+   * one before. A host that is off never prompts, and so holds up no other.
+   */
+  private async attempt(login: Login, verdicts: Verdicts, open: OpenSudo) {
+    let end = (): void => undefined;
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    let isWithheld = false;
+    const take = async (): Promise<string | null> => {
+      const askedAt = performance.now();
+      // Once this host has accepted it anew, all that have waited for that go on together.
+      const isConfirmed = (): boolean => (verdicts.acceptedAt.get(login.destination) ?? -Infinity) > askedAt;
+      while (this.turn !== null && !isConfirmed()) await this.turn;
+      isWithheld = !mayTry(login, verdicts);
+      if (isWithheld) return null;
+      if (!isConfirmed()) this.turn = ended.then(() => (this.turn = null));
+      return verdicts.password.text;
+    };
+    try {
+      const outcome = await open(take);
+      if (isWithheld) this.checkMayTry(login, verdicts);
+      return await this.judge(login, verdicts, outcome);
+    } finally {
+      end();
+    }
+  }
+
+  private async judge(login: Login, verdicts: Verdicts, outcome: SudoOutcome) {
     const { password, acceptedAt } = verdicts;
-    const outcome = await open(password.text);
+    // No login has failed, so the other hosts still get the password.
+    if (outcome.kind === 'expired') throw passwordExpired(login.name, login.destination, outcome.words);
     if (outcome.kind === 'failed') return outcome;
     if (outcome.kind === 'opened') {
       this.asks.set(login.destination, outcome.wasAsked);
@@ -121,9 +151,9 @@ class SudoPasswords {
     throw passwordRefused(login.name, outcome.words, password.remedy);
   }
 
-  /** After a refusal, only the hosts that have accepted the password still get it. */
-  private checkMayTry({ name, destination }: Login, { password, acceptedAt, refusal }: Verdicts): void {
-    if (refusal === null || acceptedAt.has(destination)) return;
+  private checkMayTry(login: Login, verdicts: Verdicts): void {
+    const [{ name, destination }, { password, refusal }] = [login, verdicts];
+    if (refusal === null || mayTry(login, verdicts)) return;
     if (refusal.by.destination === destination) throw passwordRefused(name, refusal.words, password.remedy);
     const message = `the password for sudo was not tried on ${name}, because ${refusal.by.name} has refused it`;
     throw new RefusedPasswordError(name, message, password.remedy);
@@ -148,6 +178,11 @@ class SudoPasswords {
   }
 }
 
+/** After a refusal, only the hosts that have accepted the password still get it. */
+function mayTry({ destination }: Login, { acceptedAt, refusal }: Verdicts): boolean {
+  return refusal === null || acceptedAt.has(destination);
+}
+
 /** sudo has refused the password, on this host or on another. */
 export class RefusedPasswordError extends HostError {
   constructor(host: string, message: string, hint: string) {
@@ -158,6 +193,15 @@ export class RefusedPasswordError extends HostError {
 function passwordWanted(name: string): HostError {
   const hint = 'Give it with --sudo-password-file <file>, or run the command on a terminal';
   return new HostError(name, 'sudo', `sudo on ${name} asks for a password`, hint);
+}
+
+export function passwordExpired(name: string, target: string, words: string): HostError {
+  return new RefusedPasswordError(
+    name,
+    `the password of the login user on ${name} has expired (${words.replace(/\.$/, '')})`,
+    `Change it with "ssh -t ${shellQuote(target)} passwd", or have an administrator renew it. ` +
+      'Then run this again with the new password',
+  );
 }
 
 function passwordRefused(name: string, words: string, remedy: string): HostError {

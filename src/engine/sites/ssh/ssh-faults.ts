@@ -3,6 +3,7 @@ import { printable } from '../../model/control-characters.ts';
 import { shellQuote } from '../../model/shell-quote.ts';
 import { HostError, type HostFault } from '../host.ts';
 import type { Unfinished } from '../script.ts';
+import { passwordExpired } from '../sudo-password.ts';
 import type { SshRoute } from './ssh-route.ts';
 import { tunnelWords } from './tunnel-words.ts';
 
@@ -47,8 +48,22 @@ export function wasTurnedAway({ words }: Unfinished): boolean {
   return CLOSED_EARLY.test(words) && !PROXY_FAILED.test(words) && !/Too many authentication/.test(words);
 }
 
+/**
+ * What sudo, sudo-rs, PAM and sshd say when an expired password stops them. A mere warning, as before a grace login, does
+ * not match.
+ */
+const EXPIRED =
+  /password is expired, reset|Password expired, contact|required to change your password|Password change required|Current password:/i;
+
+/** Returns the line that says that the user's password has expired, or null. */
+export function findExpiry(words: string): string | null {
+  return lastLine(words.split(/[\r\n]+/).find((line) => EXPIRED.test(line)) ?? '') || null;
+}
+
 /** Explains why a script did not run, or did not run to its end. */
 export function explainFailure(name: string, target: string, end: Unfinished, route: TriedRoute | null): HostError {
+  const expiry = end.reached === 'script' || end.exitCode === 255 ? null : findExpiry(end.words);
+  if (expiry !== null) return passwordExpired(name, target, expiry);
   const [fault, message, hint, isProxyAtFault = false] =
     end.reached === 'script'
       ? dropped(name)
@@ -89,7 +104,7 @@ function sudoFault(name: string, target: string, end: Unfinished): Explanation {
       `sudo on ${name} does not let its shell start programs (noexec)`,
       'Add "Defaults:<user> !noexec" to its sudoers and remove the tag NOEXEC from the rule of the user, or log in as root',
     ];
-  if (isLate) return ['sudo', `sudo on ${name} does not answer`, check];
+  if (isLate) return ['sudo', `sudo on ${name} does not answer${quoted(lastLine(words))}`, check];
   if (exitCode === 255 || exitCode === null) return dropped(name);
   if (exitCode === 127)
     return ['sudo', `sudo is not installed on ${name}`, `Install it there, or log in as ${shellQuote(`root@${name}`)}`];

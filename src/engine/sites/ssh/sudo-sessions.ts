@@ -64,7 +64,7 @@ export class SudoSessions {
   /** A call that gives up does not end the attempt, so that a refusal of the password is never missed. */
   private async runWithPassword(start: Start, call: ScriptCall): Promise<SessionEnd> {
     const { name } = this.login;
-    const opening = sudoPasswords().use(this.login, (password) => openSudoShell(name, start, password, call.startMs));
+    const opening = sudoPasswords().use(this.login, (take) => openSudoShell(name, start, take, call.startMs));
     try {
       const outcome = await this.awaitFor(opening, call.signal, call.timeoutMs);
       if (outcome.kind === 'opened') return await runScript(name, () => outcome.shell, { ...call, isElevated: true });
