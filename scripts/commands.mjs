@@ -1,57 +1,92 @@
 // Writes docs/commands.md, the reference of all commands, from oclif.manifest.json. `--check` only compares and exits 1
 // on a difference.
-import { commandPages, flagPages } from './help-pages.mjs';
-import { writeOrCheck } from './manifest.mjs';
+import { FLAG_GROUPS } from './flag-groups.mjs';
+import { commandPages, flagPages, flagRowsOf } from './help-pages.mjs';
+import { commands, wordsOf, writeOrCheck } from './manifest.mjs';
 
-/** Text from a command inside Markdown: placeholders are no HTML, and a table cell ends at a bar. */
-const prose = (text) => text.replaceAll('<', '\\<').replaceAll('|', '\\|').replaceAll('*', '\\*');
-const code = (text) => `\`${text.replaceAll('|', '\\|')}\``;
-const row = (...cells) => `| ${cells.join(' | ')} |`;
-const table = (head, rows) => (rows.length === 0 ? [] : [row(...head), row(...head.map(() => '---')), ...rows, '']);
+/** Text from a command inside Markdown, where placeholders are no HTML. */
+const prose = (text) => text.replaceAll('<', '\\<').replaceAll('*', '\\*');
 const block = (language, lines) => [`\`\`\`${language}`, ...lines, '```', ''];
-
-const pages = [...flagPages, ...commandPages];
-const link = (name) => `[${name}](#${name.replaceAll(' ', '-')})`;
-const term = (text) => (pages.some(({ name }) => name === text) ? link(text) : code(text));
 const paragraph = (text) => (text.startsWith(' ') ? block('yaml', [text]) : [prose(text), '']);
+const paragraphs = (text = '') => text.split(/\n\n+/).filter(Boolean).flatMap(paragraph);
+const link = (text, heading) => `[${text}](#${heading.replaceAll(' ', '-')})`;
+const list = (rows) =>
+  rows.length === 0 ? [] : [...rows.map(({ term, text }) => `- \`${term}\`: ${prose(text)}`), ''];
+const commandNamed = (name) => commands.find((command) => wordsOf(command) === name);
+const descriptionOf = ({ sections }) => sections.find(({ title }) => title === 'DESCRIPTION')?.text;
+const isAmong = (rows) => (row) => rows.some(({ term, text }) => term === row.term && text === row.text);
 
-function section({ title, text, commands, rows }) {
-  if (commands !== undefined) return ['Examples:', '', ...block('sh', commands)];
-  if (rows === undefined) return text.split(/\n\n+/).flatMap(paragraph);
-  return table(
-    [title.toLowerCase(), ''],
-    rows.map(([name, meaning]) => row(term(name), prose(meaning))),
-  );
+const globalRows = flagRowsOf(commandNamed('version')).filter(({ group }) => group === 'GLOBAL');
+const groups = FLAG_GROUPS.map(([name, command, flags]) => ({
+  name,
+  rows: flags.split(' ').map((flag) => {
+    const row = flagRowsOf(commandNamed(command)).find((each) => each.name === flag);
+    if (row === undefined) throw new Error(`scripts/flag-groups.mjs names --${flag}, which ${command} does not take`);
+    return row;
+  }),
+}));
+
+/** How a command names a group, of which it may take only a part. */
+function mention({ name, rows }, offered) {
+  const [taken, others] = [rows.filter(isAmong(offered)), rows.filter((row) => !isAmong(offered)(row))];
+  const flags = (some) => some.map((row) => `\`--${row.name}\``).join(', ');
+  const group = link(name, `${name} flags`);
+  if (taken.length === 0) return [];
+  if (others.length === 0) return group;
+  return taken.length <= others.length ? `${group} (${flags(taken)})` : `${group} (without ${flags(others)})`;
 }
 
-const index = (title, listed) =>
-  table(
-    [title, ''],
-    listed.map(({ name, summary }) => row(link(name), prose(summary))),
-  );
+/** The first command with each description of an argument. */
+const described = new Map();
+
+/** A long description stands once, and later commands link to it. */
+function argumentRows(command) {
+  return Object.values(command.args).map(({ name, required, description }) => {
+    const word = `${name}${command.strict === false ? '...' : ''}`;
+    const first = described.get(description);
+    if (first === undefined && description.length > 50) described.set(description, wordsOf(command));
+    return { term: required ? `<${word}>` : `[${word}]`, text: first ? `As in ${link(first, first)}` : description };
+  });
+}
+
+function commandSection(page) {
+  const command = commandNamed(page.name);
+  const offered = flagRowsOf(command);
+  const isShared = isAmong([...globalRows, ...groups.flatMap(({ rows }) => rows)]);
+  const shared = groups.flatMap((group) => mention(group, offered));
+  return [
+    `## ${page.name}`,
+    '',
+    ...paragraph(`${page.summary}${page.isAdvanced ? ' (advanced)' : ''}.`),
+    ...(command.usage === undefined ? [] : block('sh', page.usage)),
+    ...paragraphs(descriptionOf(page)),
+    ...list([...argumentRows(command), ...offered.filter((row) => !isShared(row))]),
+    ...(shared.length === 0 ? [] : [`Groups: ${shared.join(', ')}.`, '']),
+  ];
+}
+
+const index = [...new Set(commandPages.map(({ topic }) => topic))].map((topic) => {
+  const names = commandPages.filter((each) => each.topic === topic).map(({ name }) => name);
+  return `- ${names.map((name, at) => link(at === 0 ? name : name.replace(`${topic} `, ''), name)).join(', ')}`;
+});
 const page = [
   '<!-- Generated by npm run docs; do not edit. -->',
   '',
   '# Commands',
   '',
-  'This page has the same text as `raft-inspector <command> --help` and the man pages. `-h` prints a summary on one screen.',
+  'Each command lists its arguments in their order, its own flags, and the groups of [shared flags](#shared-flags) that it takes.',
+  'Parentheses limit a group to some of its flags. An argument in `[]` is optional, and `...` marks what may be repeated.',
+  'For examples, see `--help` or the man pages.',
   '',
-  ...index(
-    'command',
-    commandPages.filter(({ isAdvanced }) => !isAdvanced),
-  ),
-  ...index(
-    'advanced command',
-    commandPages.filter(({ isAdvanced }) => isAdvanced),
-  ),
-  ...index('shared flags', flagPages),
-  ...pages.flatMap(({ name, summary, usage, sections }) => [
-    `## ${name}`,
-    '',
-    `${prose(summary)}.`,
-    '',
-    ...block('sh', usage),
-    ...sections.flatMap(section),
-  ]),
+  ...index,
+  '',
+  ...commandPages.flatMap(commandSection),
+  '## Shared flags',
+  '',
+  ...flagPages.flatMap((each) => paragraphs(descriptionOf(each))),
+  'Every command takes these flags, unless it has its own of the same name:',
+  '',
+  ...list(globalRows),
+  ...groups.flatMap(({ name, rows }) => [`### ${name[0].toUpperCase()}${name.slice(1)} flags`, '', ...list(rows)]),
 ];
 writeOrCheck(new Map([['docs/commands.md', page.join('\n')]]), [], 'commands');

@@ -2,7 +2,7 @@
 import { tsImport } from 'tsx/esm/api';
 import { commands, wordsOf } from './manifest.mjs';
 
-const { groupsOf, pageOf } = await tsImport('../src/cli/help/pages.ts', import.meta.url);
+const { fullFlagRow, groupsOf, offeredFlags, pageOf } = await tsImport('../src/cli/help/pages.ts', import.meta.url);
 const { FLAG_TOPICS, TOPICS } = await tsImport('../src/cli/help/topics.ts', import.meta.url);
 
 export const commandPages = [
@@ -26,3 +26,11 @@ export const flagPages = Object.keys(FLAG_TOPICS).map((topic) => ({
   ...pageOf(topic, commands),
   name: `help ${topic}`,
 }));
+
+/** The flags of a command as `--help` describes them, except that three dots mark those that may be repeated. */
+export function flagRowsOf(command) {
+  return offeredFlags(command).map((flag) => {
+    const [term, text] = fullFlagRow({ ...flag, multiple: false });
+    return { name: flag.name, group: flag.helpGroup, term: flag.multiple ? `${term}...` : term, text };
+  });
+}

@@ -4,26 +4,16 @@ import { SECTIONS } from '../src/engine/rules/catalogue.ts';
 import { OVERRIDES } from '../src/engine/rules/overrides.ts';
 import { writeOrCheck } from './manifest.mjs';
 
-const row = (...cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
-
-function liftedBy(id, note) {
+function rule([id, { cause, remedy, isDrift, overrideNote }]) {
+  const line = `- **\`${id}\`**${isDrift ? ' (exit 7)' : ''}: ${cause} ${remedy}`;
   const commands = Object.keys(OVERRIDES).filter((command) => OVERRIDES[command].includes(id));
-  if (commands.length === 0) return 'never';
-  return `${commands.map((command) => `\`${command}\``).join(', ')}${note === undefined ? '' : ` (${note})`}`;
+  if (commands.length === 0) return line;
+  const note = overrideNote === undefined ? '' : ` (${overrideNote})`;
+  return `${line} *Override:* ${commands.map((command) => `\`${command}\``).join(', ')}${note}.`;
 }
 
 function section({ title, note, rules }) {
-  return [
-    `## ${title}`,
-    '',
-    ...(note === undefined ? [] : [note, '']),
-    row('rule', 'cause', 'what to do', 'lifted by `--override`'),
-    '|---|---|---|---|',
-    ...Object.entries(rules).map(([id, { cause, remedy, isDrift, overrideNote }]) =>
-      row(`\`${id}\``, `${isDrift ? '*(exit 7)* ' : ''}${cause}`, remedy, liftedBy(id, overrideNote)),
-    ),
-    '',
-  ];
+  return [`## ${title}`, '', ...(note === undefined ? [] : [note, '']), ...Object.entries(rules).map(rule), ''];
 }
 
 const page = [
@@ -31,17 +21,15 @@ const page = [
   '',
   '<!-- Generated from src/engine/rules by `npm run docs`. Do not edit. -->',
   '',
-  'A refused command exits with 4. It exits with 7 if the data no longer matches the plan, and those rules are marked',
-  "*(exit 7)*. The message begins with the rule's id. No data was changed unless the rule's row says otherwise.",
+  'A refused command exits with 4, or with 7 if the data no longer matches the plan. The message begins with the id of the',
+  'rule. No data was changed unless the rule says otherwise.',
   '',
   'With `--json`, the id is in `error.rule`. A preview of `recover apply`, `recover undo` or `recover bootstrap` lists',
   'all rules that would refuse the change in `refusals`.',
   '',
-  '`--override <rule>` lifts a rule only for the commands in the last column. A plan records the rules that it lifted,',
-  'and apply and undo record them in their journal. Apply, undo and `leader stepdown` then ask you to confirm the',
-  'cluster id, except in a practice cluster ([3-recover.md](guide/3-recover.md)).',
-  '',
-  'A rule that several commands check is listed under the topic where it is most common.',
+  '`--override <rule>` lifts a rule only for the commands that follow *Override*. Other rules cannot be lifted. A plan',
+  'records the rules that it lifted, and apply and undo record them in their journal. Apply, undo and `leader stepdown`',
+  'then ask you to confirm the cluster id, except in a practice cluster.',
   '',
   ...SECTIONS.flatMap(section),
 ];

@@ -191,7 +191,7 @@ describe('doctor --log', () => {
     assert.deepEqual([code, stdout.includes('line 2: crc mismatch')], [3, true]);
   });
 
-  it('has its messages in docs/troubleshooting.md', () => {
+  it('has its causes in docs/troubleshooting.md', () => {
     const ran = runNode(['--import', 'tsx', path.join(ROOT, 'scripts/troubleshooting.mjs'), '--check']);
     assert.equal(ran.code, 0, ran.stderr);
   });

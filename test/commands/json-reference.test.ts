@@ -2,13 +2,14 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
+import { Ajv2020 } from 'ajv/dist/2020.js';
 import { CORPUS } from '../helpers/corpus.ts';
-import { ensureBuilt, ROOT, runCli, runNode } from '../helpers/cli.ts';
-import { assertFields } from '../helpers/json-reference.ts';
+import { ensureBuilt, ROOT, runCli, runJson, runNode } from '../helpers/cli.ts';
 import { TestLab } from '../helpers/lab.ts';
+import { assertAnswer, assertEvents, SCHEMA_TEXT } from '../helpers/schema.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 
-describe('docs/json.md', function () {
+describe('docs/schema.json', function () {
   this.timeout(180_000);
   let work: string;
   before(() => {
@@ -18,8 +19,7 @@ describe('docs/json.md', function () {
   });
   after(() => fs.rmSync(work, { recursive: true, force: true }));
 
-  const answer = (...words: string[]): { data: object | null; error?: object; findings: object[] } =>
-    JSON.parse(runCli([...words, '--json'], { cwd: work }).stdout) as ReturnType<typeof answer>;
+  const answer = (...words: string[]) => runJson(words, { cwd: work }).envelope;
 
   // In this order: a plan is made before it is shown.
   const commands: [string, ...string[]][] = [
@@ -37,34 +37,45 @@ describe('docs/json.md', function () {
     ['recover report'],
     ['runbook render', '-o', 'runbook.yaml'],
     ['runbook run', 'runbook.yaml'],
+    ['inspect keys', 'n1'],
+    ['inspect history', 'n1', '--prefix', ''],
+    ['recover collect', 'n1', '-o', 'n1.evidence'],
+    ['recover lint'],
+    ['recover undo'],
     ['snapshot list', 'n1'],
+    ['snapshot inspect', 'n1/member/snap/db'],
+    ['snapshot verify', 'n1/member/snap/db'],
     ['drill history'],
     ['doctor host', 'n1', '--no-write'],
   ];
   for (const [command, ...words] of commands) {
     it(`${command}: every field is documented, and every documented field is there`, () => {
-      const { data } = answer(...command.split(' '), ...words);
-      assert.ok(data !== null);
-      assertFields(command, data);
+      const envelope = answer(...command.split(' '), ...words);
+      assert.notEqual(envelope.data, null);
+      assertAnswer(envelope);
     });
   }
 
-  it('has the fields of the current types in docs/json-fields.md', () => {
-    const ran = runNode([path.join(ROOT, 'scripts/json-fields.mjs'), '--check']);
+  it('has the fields of the current types', () => {
+    const ran = runNode([path.join(ROOT, 'scripts/schema.mjs'), '--check']);
     assert.equal(ran.code, 0, ran.stderr);
   });
 
-  it('the envelope, an error and a finding', () => {
-    const failed = answer('inspect', 'member');
-    assertFields('The envelope', failed);
-    assertFields('Errors', failed.error ?? {});
+  it('is a valid schema of draft 2020-12 as it is shipped', () => {
+    const validate = new Ajv2020({ allowUnionTypes: true }).compile(JSON.parse(SCHEMA_TEXT) as object);
+    const envelope = answer('version');
+    assert.deepEqual([validate(envelope), validate({ ...envelope, command: 'recover pick' })], [true, false]);
+  });
+
+  it('describes findings', () => {
     fs.truncateSync(path.join(work, 'n1/member/snap/db'), 5000);
-    const [finding] = answer('inspect', 'member', 'n1').findings;
-    assertFields('Findings', finding ?? {});
+    const envelope = answer('inspect', 'member', 'n1');
+    assert.notDeepEqual(envelope.findings, []);
+    assertAnswer(envelope);
   });
 });
 
-describe('docs/json.md, for a running cluster', function () {
+describe('docs/schema.json, for a running cluster', function () {
   this.timeout(180_000);
   let lab: TestLab;
   before(async () => {
@@ -86,13 +97,28 @@ describe('docs/json.md, for a running cluster', function () {
     ['upgrade status', 'up.yaml'],
     ['upgrade abort', 'up.yaml'],
     ['upgrade enable'],
+    ['kv put', 'colour', 'red'],
+    ['kv get', 'colour'],
+    ['snapshot save', '--repo', 'backups'],
   ];
   for (const [command, ...words] of commands) {
     it(`${command}: every field is documented, and every documented field is there`, () => {
-      const args = [...command.split(' '), ...words, '--lab', lab.dir, '--json'];
-      const { data } = JSON.parse(runCli(args, { cwd: lab.root }).stdout) as { data: object | null };
-      assert.ok(data !== null);
-      assertFields(command, data);
+      const { envelope } = runJson([...command.split(' '), ...words, '--lab', lab.dir], { cwd: lab.root });
+      assert.notEqual(envelope.data, null);
+      assertAnswer(envelope);
+    });
+  }
+
+  const streams: [string, ...string[]][] = [
+    ['kv watch', 'colour', '--from-revision', '1', '--count', '1'],
+    ['member list', '--watch', '--time-limit', '2s'],
+    ['snapshot follow', '--repo', 'followed', '--verbose', '--timeout', '5s'],
+  ];
+  for (const [command, ...words] of streams) {
+    it(`${command}: every line of the stream is documented`, () => {
+      const ran = runCli([...command.split(' '), ...words, '--lab', lab.dir, '--json'], { cwd: lab.root });
+      assert.equal(ran.code, 0, ran.stdout + ran.stderr);
+      assertEvents(command, ran.stdout);
     });
   }
 });

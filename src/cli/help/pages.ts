@@ -159,7 +159,7 @@ function flagRow(flag: Flag): Row {
 }
 
 /** Adds what `-h` leaves out. */
-function fullFlagRow(flag: Flag): Row {
+export function fullFlagRow(flag: Flag): Row {
   const [term, summary] = flagRow(flag);
   const repeats = flag.type === 'option' && flag.multiple ? 'May be repeated' : '';
   const aliases = (flag.aliases ?? []).map((alias) => `Also spelled --${alias}`);
