@@ -41,10 +41,21 @@ function tryProgram({ program, source, home, drill, searchPath }) {
   tryRecovery(name, drill, home, tool);
 }
 
+/** The packages that npm has installed below `home` and that the lock file does not have in that version. */
+export function findUntestedPackages(source, home) {
+  const { packages } = JSON.parse(fs.readFileSync(path.join(source, 'package-lock.json'), 'utf8'));
+  const installed = JSON.parse(run('npm', ['query', '--global', '--prefix', home, '#raft-inspector *'], { cwd: home }));
+  return installed
+    .filter(({ name, version }) => packages[`node_modules/${name}`]?.version !== version)
+    .map(({ name, version }) => `${name}@${version}`);
+}
+
 /** Installs the package below the empty directory `home`, and runs it with the Node of this machine. */
 export function tryPackage(archive, source, home) {
   const flags = ['--global', '--prefix', home, '--ignore-scripts', '--no-audit', '--no-fund'];
   run('npm', ['install', ...flags, archive], { cwd: home });
+  const untested = findUntestedPackages(source, home);
+  if (untested.length > 0) throw new ReleaseError(`The package installs untested versions: ${untested.join(', ')}`);
   const drill = path.join(home, 'lib/node_modules/raft-inspector/drills/demo.yaml');
   const searchPath = [path.dirname(process.execPath), '/usr/bin', '/bin'].join(path.delimiter);
   tryProgram({ program: path.join(home, 'bin/raft-inspector'), source, home, drill, searchPath });
