@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
+import { load } from 'js-yaml';
 import { type Ran, ROOT } from './cli.ts';
 
 export interface PageCommand {
@@ -44,11 +45,21 @@ export function parseCommands(text: string): PageCommand[] {
   return commands;
 }
 
-/** The first command of a page that matches. */
+/** The first command of a page that matches. If the page repeats that line with a screen, it is the repetition. */
 export function findCommand(page: string, pattern: RegExp): PageCommand {
-  const command = parseCommands(readPage(page)).find(({ line }) => pattern.test(line));
-  assert.ok(command !== undefined, `${page} has no command that matches ${pattern}`);
-  return command;
+  const commands = parseCommands(readPage(page));
+  const first = commands.find(({ line }) => pattern.test(line));
+  assert.ok(first !== undefined, `${page} has no command that matches ${pattern}`);
+  return commands.find(({ line, screen }) => line === first.line && screen !== null) ?? first;
+}
+
+/** A file of profiles with the one that the README shows under this name, for the key that `age-keygen` has printed. */
+export function profileOfReadme(name: string, printedKey: string): string {
+  const [, shown = ''] = /```yaml\n([^`]*)/.exec(readPage(GUIDE.readme))!;
+  const { profiles } = load(shown.replaceAll('age1...', /age1\w+/.exec(printedKey)![0])) as {
+    profiles: Record<string, object>;
+  };
+  return JSON.stringify({ profiles: { [name]: profiles[name] } });
 }
 
 /** The words that a line gives to `raft-inspector`, without their quotes. Null if it calls only other programs. */
@@ -104,6 +115,14 @@ export class Reader {
     this.confirmation = /--confirm (\w+)/.exec(stdout)?.[1] ?? this.confirmation;
     checkScreen(page, command, stdout, line);
     this.typed.add(`${page}: ${command.line}`).add(`${page}: ${line}`);
+    return stdout;
+  }
+
+  /** Runs the command that a preview has printed after `Next`, and returns its output. */
+  async typeNext(preview: string): Promise<string> {
+    const [, line] = /^Next: (.* --execute.*)$/m.exec(preview) ?? assert.fail(preview);
+    const { code, stdout } = await this.shell(`exec 2>&1; ${line}`);
+    assert.equal(code, 0, `${line}\n${stdout}`);
     return stdout;
   }
 

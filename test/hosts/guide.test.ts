@@ -11,6 +11,7 @@ import { installTool } from './bed/system.ts';
 /** The checkout may be below /tmp, which the unit does not see. */
 const TOOL = '/opt/raft-inspector';
 const KEYS = { '/config/database': 'db-1', '/config/limit': '100' };
+const FROM_A_HOST = /kv restore.*--source etcd-1:/;
 
 /** The picture of the README has the diagnosis and the steps, without the lines that explain them. */
 function writePicture(diagnosis: string, recovery: string): void {
@@ -122,7 +123,7 @@ describe('the guide, on three hosts with etcd', function () {
     const shell = (script: string): Promise<Result> => bed().tryRoot(1, `cd ${TOOL}; ${script}`);
     const keys = (await onLaptop('tar -c .ssh | base64')).stdout;
     await bed().root(1, `mkdir -p ~root && echo '${keys}' | base64 -d | tar -x --no-same-owner -C ~root`);
-    const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen/, { shell }))!;
+    const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen -o \/etc/, { shell }))!;
     const [, profile = '', variables = ''] = /```yaml\n([^`]*)[^]*?```ini\n([^`]*)/.exec(readPage(GUIDE.backUp))!;
     const own = profile.replace('age1...', recipient).replace('s3://', '/mnt/');
     await bed().root(
@@ -152,15 +153,10 @@ describe('the guide, on three hosts with etcd', function () {
   it('puts deleted keys back', async () => {
     await remove('/config/');
     assert.deepEqual(await bed().readAll(1), {});
-    assert.match(await reader.type(GUIDE.readme, /kv restore/), /\/config\/database/);
-    for (const command of [
-      /sudo tar/,
-      /inspect history/,
-      /kv restore.*copy/,
-      /kv restore.*--execute/,
-      /restore.*--replay/,
-    ])
-      await reader.type(GUIDE.getDataBack, command);
+    assert.match(await reader.type(GUIDE.getDataBack, FROM_A_HOST), /\/config\/database/);
+    for (const command of [/sudo tar/, /inspect history/]) await reader.type(GUIDE.getDataBack, command);
+    await reader.typeNext(await reader.type(GUIDE.getDataBack, /kv restore.*copy/));
+    await reader.type(GUIDE.getDataBack, /restore.*--replay/);
     await assertWhole();
   });
 
@@ -168,7 +164,7 @@ describe('the guide, on three hosts with etcd', function () {
     await remove('/config/');
     await bed().put('/config/limit', '200');
     try {
-      const { stdout } = await onLaptop(`${findCommand(GUIDE.readme, /kv restore/).line} --execute 2>&1`);
+      const { stdout } = await onLaptop(`${findCommand(GUIDE.getDataBack, FROM_A_HOST).line} --execute 2>&1`);
       assert.match(stdout, /newer +1 key [^/]*\/config\/limit/);
       assert.doesNotMatch(stdout, /^Next:/m);
       assert.match((await onLaptop(/to undo +(.*)/.exec(stdout)![1]!)).stdout, /^PREVIEW +1 of 1 key/);
@@ -191,8 +187,7 @@ describe('the guide, on three hosts with etcd', function () {
     const shipper = bed().spawnCli(['snapshot', 'follow', ...bed().hostFlags(), '--repo', '/mnt/backups/etcd']);
     try {
       await shipper.waitForOutput(/"snapshot"/);
-      await reader.type(GUIDE.drill, /drill run restore/);
-      await reader.type(GUIDE.drill, /drill run restore.*--execute/);
+      await reader.typeNext(await reader.type(GUIDE.drill, /drill run restore/));
     } finally {
       await shipper.kill('SIGTERM');
     }
@@ -201,12 +196,8 @@ describe('the guide, on three hosts with etcd', function () {
     await reader.type(GUIDE.drill, /drill history.*\.html/);
   });
 
-  it('previews a drill', async () => {
-    assert.match(await reader.type(GUIDE.drill, /drill run quorum.*--host/), /--execute --confirm/);
-  });
-
-  it('runs that drill', async () => {
-    await reader.type(GUIDE.drill, /drill run quorum.*--host.*--execute/);
+  it('drills the loss of the majority', async () => {
+    await reader.typeNext(await reader.type(GUIDE.drill, /drill run quorum.*--host/));
     assert.ok(fs.existsSync(bed().laptopPath('results/report.html')));
     await assertWhole();
   });

@@ -7,7 +7,7 @@ import type { Context } from 'mocha';
 import { ROOT } from '../../helpers/cli.ts';
 import { buildExecutable } from '../../helpers/executable.ts';
 import { etcdBinaries } from '../../helpers/etcd-binaries.ts';
-import { findCommand, GUIDE } from '../../helpers/manual.ts';
+import { findCommand, GUIDE, profileOfReadme } from '../../helpers/manual.ts';
 import { MINIO, minioMissing } from '../../helpers/minio.ts';
 import { skipWithout } from '../../helpers/skip-without.ts';
 import { temporaryDirectory } from '../../helpers/temporary-directory.ts';
@@ -123,15 +123,18 @@ describe('the executable on a laptop without Node, and hosts whose sudo wants a 
   });
 
   it('protects', async () => {
-    await bed.client(['sh', '-c', findCommand(GUIDE.readme, /^age-keygen/).line]);
-    const line = `exec ${inReadme('snapshot follow')} --sudo-password-file ${quote(PASSWORD_FILE)}`;
+    const printed = await bed.client(['sh', '-c', `exec 2>&1; ${findCommand(GUIDE.readme, /age-keygen/).line}`]);
+    await bed.laptop('cat > .config/raft-inspector/config.yaml', { input: profileOfReadme('etcd', printed) });
+    const password = `--sudo-password-file ${quote(PASSWORD_FILE)}`;
+    const line = `exec ${inReadme('snapshot follow')} ${password}`;
     const shipper = bed.spawnOnLaptop(['sh', '-c', line], { credentials: false, env: BUCKET });
     try {
       await shipper.waitForOutput(/"event":"snapshot"/);
       keys = { ...keys, ...(await writeKeys(bed, 'after-the-snapshot', 1)) };
       await shipper.waitForOutput(/"event":"rehearsed"/);
-      const judged = await bed.laptop(inReadme('doctor --repo'), { credentials: false, env: BUCKET });
+      const judged = await bed.laptop(`${inReadme('status')} ${password}`, { credentials: false, env: BUCKET });
       assert.equal(judged.code, 0, judged.stdout + judged.stderr);
+      assert.match(judged.stdout, /etcd +healthy +1 +protected/);
     } catch (cause) {
       throw new Error(shipper.stdout + shipper.stderr, { cause });
     } finally {
@@ -146,7 +149,7 @@ describe('the executable on a laptop without Node, and hosts whose sudo wants a 
 
   it('puts deleted keys back', async () => {
     await bed.client(['etcdctl', '--endpoints', bed.endpoint(1), 'del', '--prefix', '/config/']);
-    await previewAndExecute(inReadme('kv restore'));
+    await previewAndExecute(findCommand(GUIDE.getDataBack, /kv restore.*--source etcd-1:/).line);
     assert.deepEqual(await bed.readAll(2), keys);
   });
 

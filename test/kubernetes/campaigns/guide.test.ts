@@ -32,7 +32,7 @@ describe('the guide for StatefulSets', function () {
     );
     await workload.emptyClaims([0, 1]);
     const doctor = findCommand(GUIDE.diagnose, /doctor --statefulset/);
-    const execute = findCommand(GUIDE.recover, /--statefulset.*--execute/).line;
+    const preview = findCommand(GUIDE.recover, /recover run --statefulset/).screen!;
     const unseal = findCommand(GUIDE.recover, /^kubectl/).line;
     const reader = new Reader((script) => bed().laptop(script, options));
 
@@ -41,11 +41,11 @@ describe('the guide for StatefulSets', function () {
     await reader.type(GUIDE.diagnose, /doctor --statefulset/, { exits: 3 });
     const shown = await reader.type(GUIDE.recover, /recover run --statefulset/);
     const findings = (text: string): string[] => text.replace(/log to \d+ +/, 'log to N ').split('\n\n', 2);
-    assert.deepEqual(findings(shown), findings(findCommand(GUIDE.recover, /recover run --statefulset/).screen!));
+    assert.deepEqual(findings(shown), findings(preview));
     assert.match(shown, /Have the unseal keys ready/);
     assert.doesNotMatch(await workload.kubectl('get', 'events'), /raft-inspector-/, 'a helper has mounted a claim');
     const next = /^Next: (.*)$/m.exec(shown)![1]!;
-    assert.equal(next.replace(/\w+$/, ''), execute.replace(/\w+$/, ''));
+    assert.equal(next.replace(/\w+$/, ''), /^Next: (.* )\w+$/m.exec(preview)![1]);
 
     const running = bed().spawnOnLaptop(['sh', '-c', next], options);
     for (const pod of ['vault-2', 'vault-0', 'vault-1']) {

@@ -104,7 +104,7 @@ describe('the Helm chart, with the image from the Dockerfile', function () {
     const client = ['env', `VAULT_TOKEN=${old.secret('token')}`, 'VAULT_SKIP_VERIFY=1'];
     await old.kubectl('exec', 'vault-0', '--', ...client, 'sh', '-ec', login);
     await typeStep(/create secret/);
-    await explained(old, typeStep(/^helm install/, '--set podSecurityContext.runAsUser=123456'));
+    await explained(old, typeStep(/helm install/, '--set podSecurityContext.runAsUser=123456'));
     await writeAndWait(old);
     await old.deletePod(0);
     await old.waitHealthy();
