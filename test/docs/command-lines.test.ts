@@ -20,7 +20,13 @@ async function parse(words: readonly string[]): Promise<void> {
     const file = [`${base}.ts`, `${base}/index.ts`].find((name) => fs.existsSync(name));
     if (file === undefined) continue;
     const { args, baseFlags, flags, strict } = ((await import(file)) as { default: typeof Command }).default;
-    await Parser.parse(words.slice(length), { args, flags: { ...baseFlags, ...flags }, strict });
+    // The tool adds a profile's repository before it parses the line, and --before depends on that.
+    const supplied = ['--profile', '--before'].every((flag) => words.includes(flag)) ? ['--repo', 'repo'] : [];
+    await Parser.parse([...words.slice(length), ...(words.includes('--repo') ? [] : supplied)], {
+      args,
+      flags: { ...baseFlags, ...flags },
+      strict,
+    });
     return;
   }
   throw new Error('There is no such command.');

@@ -4,8 +4,10 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { drawTerminal } from '../helpers/terminal-picture.ts';
-import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
+import { findCommand, GUIDE, profileOfReadme, Reader, readPage } from '../helpers/manual.ts';
 import { LAPTOP, type Result, useBed, waitFor } from './bed/bed.ts';
+import type { Running } from './bed/processes.ts';
+import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
 import { installTool } from './bed/system.ts';
 
 /** The checkout may be below /tmp, which the unit does not see. */
@@ -207,5 +209,51 @@ describe('the guide, on three hosts with etcd', function () {
       reader.listUnchecked(Object.values(GUIDE)).filter((line) => !/--statefulset|raft-inspector status$/.test(line)),
       [],
     );
+  });
+});
+
+// A directory stands in for the bucket, and a file for the password manager.
+describe('the README, on three hosts with Vault', function () {
+  this.timeout(400_000);
+  before(ensureBuilt);
+  const bed = useBed({ product: 'vault' });
+  const asUser = () => ({ credentials: false, env: { VAULT_TOKEN: bed().secret('token') } });
+  const onLaptop = (script: string): Promise<Result> => bed().laptop(script, asUser());
+  const reader = new Reader(onLaptop);
+  const SECRETS = { 'shop/db': 'hunter2' };
+  let shipper: Running | undefined;
+  after(() => shipper?.kill('SIGTERM'));
+
+  it('protects the cluster, and status says so', async () => {
+    await bed().put('shop/db', SECRETS['shop/db']);
+    const input = profileOfReadme('vault', await reader.type(GUIDE.readme, /age-keygen/))
+      .replace('s3://', '~/')
+      .replace(/pass show \S+/, `cat ${UNSEAL_KEY_FILE}`);
+    await bed().laptop('cat > .config/raft-inspector/config.yaml', { input });
+    const { line } = findCommand(GUIDE.readme, /snapshot follow.*vault/);
+    shipper = bed().spawnOnLaptop(['sh', '-c', `exec ${line}`], asUser());
+    await shipper.waitForOutput(/"event":"rehearsed"/);
+    assert.match(await reader.type(GUIDE.readme, /status$/), /vault +healthy +1 +protected/);
+  });
+
+  it('brings a secret back', async () => {
+    const beforeLoss = new Date().toISOString();
+    await bed().client(['vault', 'kv', 'delete', `-address=${bed().endpoint(1)}`, 'secret/shop/db']);
+    assert.deepEqual(await bed().readAll(1), {});
+    await waitFor('a backup that reaches past that time', async () => {
+      const { stdout } = await onLaptop('raft-inspector snapshot list --profile vault --json');
+      return Date.parse(JSON.parse(stdout).data.protection.completeAt) > Date.parse(beforeLoss);
+    });
+    const line = findCommand(GUIDE.readme, /kv restore/).line.replace('10min ago', beforeLoss);
+    await reader.typeNext((await onLaptop(`${line} 2>&1`)).stdout);
+    assert.deepEqual(await bed().readAll(1), SECRETS);
+  });
+
+  it('recovers from the loss of two hosts with the profile', async () => {
+    await Promise.all([bed().wipe(1), bed().wipe(2)]);
+    const line = findCommand(GUIDE.readme, /recover run/).line.replace(/--host \S+/, '--profile vault');
+    await reader.typeNext((await onLaptop(`${line} 2>&1`)).stdout);
+    await bed().waitHealthy();
+    assert.deepEqual(await bed().readAll(1), SECRETS);
   });
 });
