@@ -4,13 +4,16 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { ensureBuilt, ROOT } from '../helpers/cli.ts';
 import { drawTerminal } from '../helpers/terminal-picture.ts';
-import { findCommand, GUIDE, Reader, readPage } from '../helpers/manual.ts';
+import { findCommand, GUIDE, profileOfReadme, Reader, readPage } from '../helpers/manual.ts';
 import { LAPTOP, type Result, useBed, waitFor } from './bed/bed.ts';
+import type { Running } from './bed/processes.ts';
+import { UNSEAL_KEY_FILE } from './bed/products/vault.ts';
 import { installTool } from './bed/system.ts';
 
 /** The checkout may be below /tmp, which the unit does not see. */
 const TOOL = '/opt/raft-inspector';
 const KEYS = { '/config/database': 'db-1', '/config/limit': '100' };
+const FROM_A_HOST = /kv restore.*--source etcd-1:/;
 
 /** The picture of the README has the diagnosis and the steps, without the lines that explain them. */
 function writePicture(diagnosis: string, recovery: string): void {
@@ -122,7 +125,7 @@ describe('the guide, on three hosts with etcd', function () {
     const shell = (script: string): Promise<Result> => bed().tryRoot(1, `cd ${TOOL}; ${script}`);
     const keys = (await onLaptop('tar -c .ssh | base64')).stdout;
     await bed().root(1, `mkdir -p ~root && echo '${keys}' | base64 -d | tar -x --no-same-owner -C ~root`);
-    const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen/, { shell }))!;
+    const [recipient] = /age1\w+/.exec(await reader.type(GUIDE.backUp, /age-keygen -o \/etc/, { shell }))!;
     const [, profile = '', variables = ''] = /```yaml\n([^`]*)[^]*?```ini\n([^`]*)/.exec(readPage(GUIDE.backUp))!;
     const own = profile.replace('age1...', recipient).replace('s3://', '/mnt/');
     await bed().root(
@@ -152,15 +155,10 @@ describe('the guide, on three hosts with etcd', function () {
   it('puts deleted keys back', async () => {
     await remove('/config/');
     assert.deepEqual(await bed().readAll(1), {});
-    assert.match(await reader.type(GUIDE.readme, /kv restore/), /\/config\/database/);
-    for (const command of [
-      /sudo tar/,
-      /inspect history/,
-      /kv restore.*copy/,
-      /kv restore.*--execute/,
-      /restore.*--replay/,
-    ])
-      await reader.type(GUIDE.getDataBack, command);
+    assert.match(await reader.type(GUIDE.getDataBack, FROM_A_HOST), /\/config\/database/);
+    for (const command of [/sudo tar/, /inspect history/]) await reader.type(GUIDE.getDataBack, command);
+    await reader.typeNext(await reader.type(GUIDE.getDataBack, /kv restore.*copy/));
+    await reader.type(GUIDE.getDataBack, /restore.*--replay/);
     await assertWhole();
   });
 
@@ -168,7 +166,7 @@ describe('the guide, on three hosts with etcd', function () {
     await remove('/config/');
     await bed().put('/config/limit', '200');
     try {
-      const { stdout } = await onLaptop(`${findCommand(GUIDE.readme, /kv restore/).line} --execute 2>&1`);
+      const { stdout } = await onLaptop(`${findCommand(GUIDE.getDataBack, FROM_A_HOST).line} --execute 2>&1`);
       assert.match(stdout, /newer +1 key [^/]*\/config\/limit/);
       assert.doesNotMatch(stdout, /^Next:/m);
       assert.match((await onLaptop(/to undo +(.*)/.exec(stdout)![1]!)).stdout, /^PREVIEW +1 of 1 key/);
@@ -191,8 +189,7 @@ describe('the guide, on three hosts with etcd', function () {
     const shipper = bed().spawnCli(['snapshot', 'follow', ...bed().hostFlags(), '--repo', '/mnt/backups/etcd']);
     try {
       await shipper.waitForOutput(/"snapshot"/);
-      await reader.type(GUIDE.drill, /drill run restore/);
-      await reader.type(GUIDE.drill, /drill run restore.*--execute/);
+      await reader.typeNext(await reader.type(GUIDE.drill, /drill run restore/));
     } finally {
       await shipper.kill('SIGTERM');
     }
@@ -201,12 +198,8 @@ describe('the guide, on three hosts with etcd', function () {
     await reader.type(GUIDE.drill, /drill history.*\.html/);
   });
 
-  it('previews a drill', async () => {
-    assert.match(await reader.type(GUIDE.drill, /drill run quorum.*--host/), /--execute --confirm/);
-  });
-
-  it('runs that drill', async () => {
-    await reader.type(GUIDE.drill, /drill run quorum.*--host.*--execute/);
+  it('drills the loss of the majority', async () => {
+    await reader.typeNext(await reader.type(GUIDE.drill, /drill run quorum.*--host/));
     assert.ok(fs.existsSync(bed().laptopPath('results/report.html')));
     await assertWhole();
   });
@@ -216,5 +209,51 @@ describe('the guide, on three hosts with etcd', function () {
       reader.listUnchecked(Object.values(GUIDE)).filter((line) => !/--statefulset|raft-inspector status$/.test(line)),
       [],
     );
+  });
+});
+
+// A directory stands in for the bucket, and a file for the password manager.
+describe('the README, on three hosts with Vault', function () {
+  this.timeout(400_000);
+  before(ensureBuilt);
+  const bed = useBed({ product: 'vault' });
+  const asUser = () => ({ credentials: false, env: { VAULT_TOKEN: bed().secret('token') } });
+  const onLaptop = (script: string): Promise<Result> => bed().laptop(script, asUser());
+  const reader = new Reader(onLaptop);
+  const SECRETS = { 'shop/db': 'hunter2' };
+  let shipper: Running | undefined;
+  after(() => shipper?.kill('SIGTERM'));
+
+  it('protects the cluster, and status says so', async () => {
+    await bed().put('shop/db', SECRETS['shop/db']);
+    const input = profileOfReadme('vault', await reader.type(GUIDE.readme, /age-keygen/))
+      .replace('s3://', '~/')
+      .replace(/pass show \S+/, `cat ${UNSEAL_KEY_FILE}`);
+    await bed().laptop('cat > .config/raft-inspector/config.yaml', { input });
+    const { line } = findCommand(GUIDE.readme, /snapshot follow.*vault/);
+    shipper = bed().spawnOnLaptop(['sh', '-c', `exec ${line}`], asUser());
+    await shipper.waitForOutput(/"event":"rehearsed"/);
+    assert.match(await reader.type(GUIDE.readme, /status$/), /vault +healthy +1 +protected/);
+  });
+
+  it('brings a secret back', async () => {
+    const beforeLoss = new Date().toISOString();
+    await bed().client(['vault', 'kv', 'delete', `-address=${bed().endpoint(1)}`, 'secret/shop/db']);
+    assert.deepEqual(await bed().readAll(1), {});
+    await waitFor('a backup that reaches past that time', async () => {
+      const { stdout } = await onLaptop('raft-inspector snapshot list --profile vault --json');
+      return Date.parse(JSON.parse(stdout).data.protection.completeAt) > Date.parse(beforeLoss);
+    });
+    const line = findCommand(GUIDE.readme, /kv restore/).line.replace('10min ago', beforeLoss);
+    await reader.typeNext((await onLaptop(`${line} 2>&1`)).stdout);
+    assert.deepEqual(await bed().readAll(1), SECRETS);
+  });
+
+  it('recovers from the loss of two hosts with the profile', async () => {
+    await Promise.all([bed().wipe(1), bed().wipe(2)]);
+    const line = findCommand(GUIDE.readme, /recover run/).line.replace(/--host \S+/, '--profile vault');
+    await reader.typeNext((await onLaptop(`${line} 2>&1`)).stdout);
+    await bed().waitHealthy();
+    assert.deepEqual(await bed().readAll(1), SECRETS);
   });
 });
