@@ -3,6 +3,7 @@ import type { CallTime, ReadOptions } from '../model/calls.ts';
 import type { Finding } from '../model/finding.ts';
 import type { ConditionalChange, KvAttributes, KvFound, KvHeld } from '../model/kv.ts';
 import type { StateAsOf } from '../model/state-as-of.ts';
+import type { CallWindow } from './call-window.ts';
 
 export interface ObjectSelection {
   readonly prefix?: string | undefined;
@@ -77,6 +78,10 @@ export interface PlannedObject {
 
 /** No error of these calls repeats a value. */
 export interface ObjectAccess extends KeyWriter {
+  /** Whoever calls for many keys does so through this. */
+  readonly window: CallWindow;
+  /** Says whether a key exists, for those keys of which a few listings prove that. The others have to be read. */
+  listExisting(keys: readonly string[]): Promise<ReadonlyMap<string, boolean>>;
   /** Needs no right. */
   identify(): Promise<ClusterIdentity>;
   /** Finds the obstacles that need no copy. @throws {UsageError} @throws {RefusedError} `not-authorized`. */

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { productNamed } from '../../../src/engine/products/index.ts';
+import { RunningCli } from '../../helpers/cli-process.ts';
 import { until } from '../../helpers/lab.ts';
+import { startLone } from '../../helpers/lone-server.ts';
+import { TcpProxy } from '../../helpers/tcp-proxy.ts';
 import { BackedUpServer, SECRET } from './objects.ts';
+import { tool } from './stores.ts';
 
 const OLD = { password: `${SECRET}-old`, user: 'shop' };
 const NEW = { password: `${SECRET}-new` };
@@ -209,6 +215,53 @@ describe('live: kv restore for Nomad', function () {
       await Promise.all(Array.from({ length: 50 }, (_, n) => put(`paged/${at + n}`, n % 2 ? 'shop' : 'default', OLD)));
     const found = await search({ prefix: 'paged/' }, null);
     assert.deepEqual([found.length, new Set(found.map(({ key }) => key)).size], [2050, 2050]);
+  });
+
+  it('takes a variable that is not listed for missing only if the token sees all of them', async () => {
+    const paths = Array.from({ length: 500 }, (_, n) => `listed/${n}`);
+    for (const path of paths.slice(-2)) await put(path, 'shop', OLD);
+    await createToken('one', 'namespace "shop" { variables { path "listed/499" { capabilities = ["read"] } } }');
+    async function ask(name) {
+      const [endpoints, token] = [nomad.servers.endpoints, fs.readFileSync(nomad.at(name), 'utf8')];
+      const cluster = await productNamed('nomad').connect({ endpoints, token, tls: null, clusterId: null });
+      const known = await cluster.objects().listExisting(paths.map((path) => `variable shop/${path}`));
+      return paths.slice(-3).map((path) => known.get(`variable shop/${path}`));
+    }
+    assert.deepEqual(await ask('root'), [false, true, true]);
+    assert.deepEqual(await ask('one'), [undefined, undefined, true]);
+  });
+
+  it('restores many variables to a distant server that takes few connections, and undoes that', async () => {
+    const limits = 'limits { http_max_conns_per_client = 30 }';
+    const { url, server } = await startLone('nomad', nomad.binary, nomad.at('limited'), limits);
+    const link = await TcpProxy.open(() => Number(new URL(url).port));
+    const call = async (method, route, body?) => {
+      const reply = await fetch(`${url}/v1/${route}`, { method, body, headers: { connection: 'close' } });
+      return reply.ok ? reply.text() : assert.fail(await reply.text());
+    };
+    const count = async () => JSON.parse(await call('GET', 'vars?prefix=many/')).length;
+    async function restore(...words) {
+      const running = new RunningCli(['kv', 'restore', ...words, '--endpoint', `http://${link.address}`, '--execute']);
+      await running.ended;
+      assert.equal(running.child.exitCode, 0, running.stderr);
+    }
+    try {
+      const [body, routes] = [JSON.stringify({ Items: OLD }), Array.from({ length: 600 }, (_, n) => `var/many/${n}`)];
+      await until('a keyring', () => call('PUT', 'var/first', body).catch(() => null), 30_000);
+      for (const route of routes) await call('PUT', route, body);
+      tool(['snapshot', 'save', '-o', nomad.at('many.snap'), '--endpoint', url]);
+      for (const route of routes) await call('DELETE', route);
+      link.delayMs = 20;
+      const source = ['--source', nomad.at('many.snap'), '--binary', nomad.binary];
+      await restore('--prefix', 'many/', ...source, '--journal', nomad.at('many'));
+      assert.equal(await count(), routes.length);
+      assert.ok(link.accepted > 30, 'it has met the limit');
+      await restore('--undo', nomad.at('many'));
+      assert.equal(await count(), 0);
+    } finally {
+      await link.close();
+      await server.kill();
+    }
   });
 
   it('leaves out a variable that held a lock, unless it is included', async () => {

@@ -178,6 +178,9 @@ describe('live: kv restore for Vault', function () {
       for (const [n, value] of ['{"a":1}', '{"a":1}', null].entries())
         assert.equal(await vault.writeLate(key, value, () => write(n)), null, `${key} ${n}`);
     assert.deepEqual([await get('raced'), (await vault.call('GET', 'team/v1/raced')).data], [{ n: 2 }, { n: 2 }]);
+    // The first write was tried without a read. A secret that has come and gone meanwhile is still put back.
+    const comeAndGo = () => put('passing', NEW).then(() => vault.call('DELETE', 'secret/data/passing'));
+    assert.equal(await vault.writeLate('secret/passing', '{"a":1}', comeAndGo), 2);
     // Vault's own check covers the time after the last read.
     const ask = async (_what, route, { method, body }) => {
       const reply = await fetch(`${vault.servers.endpoints[0]}${route}`, {

@@ -15,12 +15,12 @@ const READ_BYTES = WRITTEN_BYTES / BATCHES_AT_ONCE;
 export async function* inBatches<Item>(
   items: Iterable<Item> | AsyncIterable<Item>,
   bytesOf: (item: Item) => number,
-  mostBytes = WRITTEN_BYTES,
+  { mostBytes = WRITTEN_BYTES, mostKeys = BATCH_KEYS } = {},
 ): AsyncGenerator<Item[]> {
   let [batch, bytes] = [[] as Item[], 0];
   for await (const item of items) {
     const own = bytesOf(item);
-    if (batch.length === BATCH_KEYS || (batch.length > 0 && bytes + own > mostBytes)) {
+    if (batch.length === mostKeys || (batch.length > 0 && bytes + own > mostBytes)) {
       yield batch;
       [batch, bytes] = [[], 0];
     }
@@ -28,6 +28,11 @@ export async function* inBatches<Item>(
     bytes += own;
   }
   if (batch.length > 0) yield batch;
+}
+
+/** A batch is recorded before it is sent. It has to fill the window, and a kill leaves all its keys in doubt. */
+export function countBatchKeys({ objects }: Target): number {
+  return Math.max(BATCH_KEYS, 2 * (objects?.window.width ?? 0));
 }
 
 /**
@@ -39,10 +44,10 @@ export async function* readKeys<Item>(
   items: readonly Item[],
   describe: (item: Item) => { key: Key; bytes?: number | undefined },
 ): AsyncGenerator<readonly [Item, CurrentKey]> {
-  const { kv } = target;
-  const readEach = (some: readonly Item[], width: number) =>
-    inParallel(some, width, async (item) => [item, await readKey(target, describe(item).key)] as const);
-  if (kv.getMany === undefined) return yield* readEach(items, READS_AT_ONCE);
+  const { kv, objects } = target;
+  const readOne = async (item: Item) => [item, await readKey(target, describe(item).key)] as const;
+  if (objects !== null) return yield* objects.window.each(items, readOne, (item) => describe(item).bytes ?? 0);
+  if (kv.getMany === undefined) return yield* inParallel(items, READS_AT_ONCE, readOne);
 
   // The first batches are small, and show how large the values are.
   let usualBytes = READ_BYTES / READS_AT_ONCE;
@@ -55,9 +60,11 @@ export async function* readKeys<Item>(
     const found = kv.getMany && (await unlessFailed(kv.getMany(keys, { timeoutMs: CALL_MS })));
     const read = found?.map((current, at) => [batch[at] as Item, current] as const) ?? [];
     // The answer may have been too large. If the cause is another, the read of one key gives the better error.
-    if (found == null) for await (const each of readEach(batch, READS_AT_ONCE / BATCHES_AT_ONCE)) read.push(each);
+    if (found == null)
+      for await (const each of inParallel(batch, READS_AT_ONCE / BATCHES_AT_ONCE, readOne)) read.push(each);
     usualBytes = read.reduce((sum, [, current]) => sum + (current.found?.value.length ?? 0), 0) / read.length;
     return read;
   };
-  for await (const read of inParallel(inBatches(items, bytesOf, READ_BYTES), BATCHES_AT_ONCE, readBatch)) yield* read;
+  for await (const read of inParallel(inBatches(items, bytesOf, { mostBytes: READ_BYTES }), BATCHES_AT_ONCE, readBatch))
+    yield* read;
 }

@@ -3,7 +3,7 @@ import type { ObjectAccess, ObjectPlace } from '../../live/objects.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
 import { inParallel } from '../../system/parallel.ts';
-import { inBatches, readKeys } from './batches.ts';
+import { countBatchKeys, inBatches, readKeys } from './batches.ts';
 import { type Candidate, findDeletedEarlier, orderCandidates } from './candidates.ts';
 import type { Intent, PutBackJournal } from './journal.ts';
 import { CALL_MS, type CurrentKey, keyName, READS_AT_ONCE, type Target } from './target.ts';
@@ -93,7 +93,15 @@ export async function planPutBack(
   const ordered = orderCandidates(candidates, rules);
   const placed = ordered.filter(({ change }) => !missing.keys.has(change.key));
   const compared = new Map<Candidate, PlannedKey>();
-  for await (const planned of inParallel(readKeys(target, placed, describeCandidate), READS_AT_ONCE, planKey)) {
+  const listed = await listExisting(placed, target);
+  for (const candidate of placed)
+    if (listed.get(candidate) === false) compared.set(candidate, await planKey([candidate, { found: null }]));
+  const read = readKeys(
+    target,
+    placed.filter((candidate) => !compared.has(candidate)),
+    describeCandidate,
+  );
+  for await (const planned of target.objects?.window.each(read, planKey) ?? inParallel(read, READS_AT_ONCE, planKey)) {
     compared.set(planned.candidate, planned);
     target.progress?.(0, 0, `${compared.size} of ${placed.length} keys compared`);
   }
@@ -114,6 +122,14 @@ export async function planPutBack(
   const effects =
     target.objects === null ? warnOfControllers(keys) : await reviewObjects(keys, target.objects, choices);
   return { keys, findings: [...missing.findings, ...effects] };
+}
+
+/** Whether their keys exist, as far as the cluster shows that without a read of each. */
+async function listExisting(candidates: readonly Candidate[], { objects }: Target) {
+  if (objects === null) return new Map<Candidate, boolean | undefined>();
+  const names = candidates.map(({ change }) => keyName(change.key));
+  const known = await objects.listExisting(names);
+  return new Map(candidates.map((candidate, at) => [candidate, known.get(names[at] as string)]));
 }
 
 function describeCandidate({ change: { key, content } }: Candidate) {
@@ -211,8 +227,15 @@ export async function markGone(
     target.progress?.(0, 0, 'waiting for the controllers to react');
     await sleep(SETTLE_MS);
   }
-  let done = 0;
-  for await (const [planned, { found }] of readKeys(target, written, ({ candidate }) => describeCandidate(candidate))) {
+  const listed = await listExisting(
+    written.map(({ candidate }) => candidate),
+    target,
+  );
+  const unlisted = written.filter(({ candidate }) => listed.get(candidate) !== true);
+  let done = written.length - unlisted.length;
+  for await (const [planned, { found }] of readKeys(target, unlisted, ({ candidate }) =>
+    describeCandidate(candidate),
+  )) {
     const { change, object } = planned.candidate;
     const now = found && object && objects?.describe(change.key, found.value);
     if (found === null || (now && (now.deletedAt !== null || now.uid !== object?.uid))) planned.action = 'gone';
@@ -241,7 +264,7 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
   const sizeOf = ({ candidate: { change } }: PlannedKey): number =>
     2 * change.key.length + (change.content?.value?.bytes ?? 0);
   let done = 0;
-  for await (const batch of inBatches(due, sizeOf)) {
+  for await (const batch of inBatches(due, sizeOf, { mostKeys: countBatchKeys(target) })) {
     await journal.begin(batch.map(toIntent));
     const changes = batch.map(({ candidate: { change, attachment }, replaced }) => ({
       key: keyToBytes(change.key),

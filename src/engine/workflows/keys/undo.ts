@@ -8,7 +8,7 @@ import type { Finding } from '../../model/finding.ts';
 import { inParallel } from '../../system/parallel.ts';
 import { inBatches, readKeys } from './batches.ts';
 import type { PutBackJournal, RecordedWrite } from './journal.ts';
-import { CALL_MS, type CurrentKey, keyName, readKey, READS_AT_ONCE, type Target } from './target.ts';
+import { CALL_MS, type CurrentKey, keyName, readKey, type Target } from './target.ts';
 import { digestValue } from '../../sites/paths/value-store.ts';
 
 /** Only `delete` and `revert` change the cluster. docs/guide/5-get-data-back.md explains the others. */
@@ -68,7 +68,9 @@ export async function undoPutBack(journal: PutBackJournal, target: Target, act: 
           1,
           take,
         )
-      : inParallel(writes, READS_AT_ONCE, async (write) => take([await plan(write, await readKey(target, write.key))]));
+      : target.objects.window.each(writes, async (write) =>
+          take([await plan(write, await readKey(target, write.key))]),
+        );
   try {
     for await (const steps of taken) {
       for (const { key, action } of steps) keys.push({ key, action });

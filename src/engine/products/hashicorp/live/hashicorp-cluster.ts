@@ -110,7 +110,7 @@ export class HashicorpCluster implements LiveCluster {
     readonly kind: HashicorpKind,
     private readonly client: HttpClient,
     private readonly endpoints: readonly string[],
-    private readonly named: Pick<Connection, 'scope' | 'isNamed' | 'memberMs' | 'token'> = {},
+    private readonly named: Pick<Connection, 'scope' | 'isNamed' | 'memberMs' | 'token' | 'route'> = {},
     /** A client without the token, or null if no other address than the endpoints may be contacted. */
     private readonly anonymous: HttpClient | null = null,
   ) {
@@ -357,7 +357,9 @@ export class HashicorpCluster implements LiveCluster {
   objects(): ObjectAccess | null {
     const ask: Ask = (...call) => this.askAny(...call);
     if (this.kind === 'nomad') return new NomadObjects(ask, this.named.scope?.region ?? null);
-    return this.kind === 'vault' ? new VaultObjects(ask, Boolean(this.named.token)) : null;
+    return this.kind === 'vault'
+      ? new VaultObjects(ask, Boolean(this.named.token), this.named.route !== undefined)
+      : null;
   }
 
   drillKeyStore(): DrillKeyStore {

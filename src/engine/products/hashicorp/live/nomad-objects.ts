@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { type ExactJsonObject, isJsonObject, parseExactJson, writeExactJson } from '../../../formats/json/exact.ts';
+import { CallWindow } from '../../../live/call-window.ts';
 import { KeysUnavailableError, unlessFailed } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
@@ -12,6 +13,7 @@ import type {
   ObjectSelection,
   PlannedObject,
 } from '../../../live/objects.ts';
+import { groupBy } from '../../../model/collections.ts';
 import { formatCommand, shellCommand } from '../../../model/command.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
@@ -25,8 +27,8 @@ import { errorText, toForeignAnswer, toHttpFailure } from './failures.ts';
 import { describeEffect, describePurge, toSpecification } from './nomad-jobs.ts';
 import {
   type Answer,
+  askThrough,
   callFor,
-  callForEach,
   DENIED,
   encodePath,
   MISSING,
@@ -38,9 +40,16 @@ const CONFLICT = 409;
 /** Nomad rejects a job with either status, depending on its version and on the reason. */
 const REJECTED = [400, 500];
 const PAGE = 2000;
+/** A page of a listing takes about as long as reading this many variables. */
+const READS_PER_PAGE = 200;
+/** By default Nomad takes 100 connections from one address, which other clients may share. */
+const MOST_CALLS = 64;
 /** A new leader decrypts its keyring in the background. */
 const KEYRING_MS = 10_000;
 
+const MANAGEMENT_TOKEN = z.object({ Type: z.literal('management') });
+/** What newer releases answer in place of an error if they have no access control. */
+const DISABLED_ACL = z.object({ AccessorID: z.literal('acls-disabled') });
 const TEXTS = z.array(z.string());
 const VARIABLE_NAMES = z.array(z.object({ Namespace: z.string(), Path: z.string() })).nullable();
 const JOB_NAMES = z.array(z.object({ Namespace: z.string(), ID: z.string() })).nullable();
@@ -53,13 +62,17 @@ interface Name {
 
 export class NomadObjects implements ObjectAccess {
   readonly shortfalls = [];
+  readonly window = new CallWindow(MOST_CALLS);
+  private readonly ask: Ask;
   private readonly stamps = new Map<string, string>();
 
   /** @param region The one that the operator has named. */
   constructor(
-    private readonly ask: Ask,
+    ask: Ask,
     private readonly region: string | null,
-  ) {}
+  ) {
+    this.ask = askThrough(this.window, ask);
+  }
 
   async identify(): Promise<ClusterIdentity> {
     const tryGet = (path: string) => callFor(this.ask, 'identity', path, { also: [DENIED] });
@@ -85,7 +98,9 @@ export class NomadObjects implements ObjectAccess {
   async search(selection: ObjectSelection, asOf: StateAsOf, visit: (object: FoundObject) => void) {
     const { prefix, namespace = '*', jobs = [] } = selection;
     const variables =
-      prefix === undefined && jobs.length > 0 ? [] : await this.list('vars', VARIABLE_NAMES, namespace, prefix ?? '');
+      prefix === undefined && jobs.length > 0
+        ? []
+        : (await this.list('vars', VARIABLE_NAMES, namespace, prefix ?? '')).rows;
     const names = variables.map(({ Namespace, Path }): Name => ({
       kind: 'variable',
       namespace: Namespace,
@@ -93,12 +108,12 @@ export class NomadObjects implements ObjectAccess {
     }));
     const findings: Finding[] = [];
     for (const id of new Set(jobs)) {
-      const found = (await this.list('jobs', JOB_NAMES, namespace, id)).filter(({ ID }) => ID === id);
+      const found = (await this.list('jobs', JOB_NAMES, namespace, id)).rows.filter(({ ID }) => ID === id);
       names.push(...found.map(({ Namespace }): Name => ({ kind: 'job', namespace: Namespace, path: id })));
       if (found.length === 0) findings.push(finding('job-not-in-backup', 'error', `this state has no job ${id}`));
     }
     const places = new Map<string, string[]>();
-    await callForEach(names, async (name) => {
+    await this.window.all(names, async (name) => {
       const object = await (name.kind === 'job' ? this.findJob(name, asOf.index ?? Infinity) : this.findVariable(name));
       if (object === null) return;
       if (places.get(name.namespace)?.push(object.key) === undefined) places.set(name.namespace, [object.key]);
@@ -136,11 +151,33 @@ export class NomadObjects implements ObjectAccess {
     return { found: toFound(name, stored), isLeased: isJsonObject(stored['Lock']) };
   }
 
+  async listExisting(keys: readonly string[]): Promise<Map<string, boolean>> {
+    const known = new Map<string, boolean>();
+    // The first ones are left to be read, which shows how many connections the server takes before anything is written.
+    const variables = keys
+      .slice(READS_PER_PAGE)
+      .map(parseName)
+      .filter(({ kind }) => kind === 'variable');
+    for (const [namespace, names] of groupBy(variables, (name) => name.namespace)) {
+      if (names.length < READS_PER_PAGE) continue;
+      const prefix = names.map(({ path }) => path).reduce(findCommonStart);
+      const [listing, seesEverything] = await Promise.all([
+        unlessFailed(this.list('vars', VARIABLE_NAMES, namespace, prefix, names.length / READS_PER_PAGE)),
+        unlessFailed(this.seesEverything()),
+      ]);
+      const listed = new Set(listing?.rows.map(({ Path }) => Path));
+      for (const name of names)
+        if (listed.has(name.path) || (seesEverything && listing?.isWhole))
+          known.set(toKey(name), listed.has(name.path));
+    }
+    return known;
+  }
+
   /** Variables come first, because the tasks of a job may need them. */
   async changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
     const revisions = new Map<ObjectChange, number | null>();
     for (const kind of ['variable', 'job'])
-      await callForEach(changes, async (change) => {
+      await this.window.all(changes, async (change) => {
         const name = parseName(toText(change.key));
         if (name.kind !== kind) return;
         revisions.set(
@@ -155,15 +192,15 @@ export class NomadObjects implements ObjectAccess {
     const jobs = changes
       .filter(({ key }) => parseName(key).kind === 'job')
       .map((job) => ({ ...job, ...parseName(job.key) }));
-    for (const { path } of jobs) {
-      const namespaces = jobs.flatMap((job) => (job.path === path ? [job.namespace] : []));
+    for (const [path, same] of groupBy(jobs, (job) => job.path)) {
+      const namespaces = same.map(({ namespace }) => namespace);
       if (namespaces.length > 1)
         throw new UsageError(
           `the job ${path} would be written in the namespaces ${showList(namespaces)}`,
           'Say which one you mean with --namespace',
         );
     }
-    return callForEach(jobs, async (job) => {
+    return this.window.all(jobs, async (job) => {
       const { key, value, isNew } = job;
       if (value === null) return finding('job-stopped', 'warn', `the ${key} ${describePurge(await this.read(job))}`);
       const specification = parseExactJson(toText(value)) as ExactJsonObject;
@@ -201,16 +238,32 @@ export class NomadObjects implements ObjectAccess {
     return this.stamps.get(key);
   }
 
-  private async list<T>(kind: string, schema: z.ZodType<T[] | null>, namespace: string, prefix: string): Promise<T[]> {
+  /** A listing leaves out what the token may not read. */
+  private async seesEverything(): Promise<boolean> {
+    const { body } = await callFor(this.ask, 'read the token', '/v1/acl/token/self', { also: [...REJECTED, MISSING] });
+    return (
+      MANAGEMENT_TOKEN.safeParse(tryParseJson(body)).success ||
+      /^(?:rpc error: )*ACL support disabled/.test(body) ||
+      DISABLED_ACL.safeParse(tryParseJson(body)).success
+    );
+  }
+
+  private async list<T>(
+    kind: string,
+    schema: z.ZodType<T[] | null>,
+    namespace: string,
+    prefix: string,
+    mostPages = Infinity,
+  ) {
     const rows: T[] = [];
-    for (let next_token = ''; ;) {
+    for (let next_token = '', pages = 1; ; pages++) {
       const query = new URLSearchParams({ namespace, prefix, per_page: String(PAGE), next_token });
       const answer = await callFor(this.ask, `list the ${kind}`, `/v1/${kind}?${query.toString()}`);
       const page = schema.safeParse(tryParseJson(answer.body));
       if (!page.success) throw toForeignAnswer(kind, answer.endpoint, APIS.nomad);
       rows.push(...(page.data ?? []));
       next_token = String(answer.headers['x-nomad-nexttoken'] ?? '');
-      if (next_token === '') return rows;
+      if (next_token === '' || pages >= mostPages) return { rows, isWhole: next_token === '' };
     }
   }
 
@@ -289,6 +342,12 @@ function describeRight(verb: Verb, { kind, namespace, path }: Name): string {
       ? `capabilities = ["${verb === 'read' ? 'read-job' : 'submit-job'}"]`
       : `variables { path "${path}" { capabilities = ["${verb === 'delete' ? 'destroy' : verb}"] } }`;
   return `namespace "${namespace}" { ${rule} }`;
+}
+
+function findCommonStart(a: string, b: string): string {
+  let length = 0;
+  while (length < a.length && a[length] === b[length]) length++;
+  return a.slice(0, length);
 }
 
 function toKey({ kind, namespace, path }: Name): string {

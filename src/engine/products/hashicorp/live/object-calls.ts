@@ -1,16 +1,16 @@
 // What the secrets of Vault and the objects of Nomad share.
-import { RefusedError } from '../../../errors.ts';
+import { RefusedError, UnreachableError } from '../../../errors.ts';
+import { type CallWindow, FEWEST_CALLS } from '../../../live/call-window.ts';
 import { isDenied, RateLimitedError } from '../../../live/failures.ts';
 import type { HttpRequest } from '../../../system/http.ts';
-import { inParallel } from '../../../system/parallel.ts';
-import { retry } from '../../../system/wait.ts';
+import { retry, sleep } from '../../../system/wait.ts';
 import type { Ask } from './consul-kv.ts';
 
 export type Answer = Awaited<ReturnType<Ask>>;
 export const [DENIED, MISSING] = [403, 404];
 
 const CALL_MS = 15_000;
-const CALLS_AT_ONCE = 16;
+const AGAIN_MS = 500;
 const QUOTA_MS = 120_000;
 
 export interface ObjectCall extends Pick<HttpRequest, 'method' | 'body'> {
@@ -37,21 +37,33 @@ export async function callFor(ask: Ask, what: string, path: string, call: Object
 
 /** A quota rejects a request before it has any effect. A copy has the quotas of its original. */
 export function pastQuota<T>(work: () => Promise<T>): Promise<T> {
-  return retry(work, { timeoutMs: QUOTA_MS, intervalMs: 500, retryOn: (error) => error instanceof RateLimitedError });
+  return retry(work, {
+    timeoutMs: QUOTA_MS,
+    intervalMs: AGAIN_MS,
+    retryOn: (error) => error instanceof RateLimitedError,
+  });
 }
 
 export function lacksRight(reason: string, right: string): RefusedError {
   return new RefusedError('not-authorized', reason, `It needs a valid token with ${right}`);
 }
 
-/** Keeps the order of the items. */
-export async function callForEach<Item, Result>(
-  items: Iterable<Item>,
-  work: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  for await (const result of inParallel(items, CALLS_AT_ONCE, work)) results.push(result);
-  return results;
+/**
+ * Lets the window see every call. A server that limits the connections of a client may cut off the surplus ones
+ * without an answer, so a read that fails in a wide window is repeated.
+ */
+export function askThrough(window: CallWindow, ask: Ask): Ask {
+  return async (...call) => {
+    const [, , , effect] = call;
+    const wasWide = window.width > FEWEST_CALLS;
+    try {
+      return await window.time(() => ask(...call));
+    } catch (error) {
+      if (!wasWide || effect !== 'none' || !(error instanceof UnreachableError)) throw error;
+      await sleep(AGAIN_MS);
+      return ask(...call);
+    }
+  };
 }
 
 export function encodePath(path: string): string {

@@ -1,6 +1,7 @@
 // Finds KV secrets in a copy of Vault, and puts them back. A token needs rights only on their own paths.
 import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
+import { CallWindow } from '../../../live/call-window.ts';
 import { isDenied, unlessFailed } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
@@ -20,7 +21,7 @@ import type { StateAsOf } from '../../../model/state-as-of.ts';
 import { APIS, parseAnswer } from './api.ts';
 import type { Ask } from './consul-kv.ts';
 import { toForeignAnswer } from './failures.ts';
-import { callFor, callForEach, DENIED, encodePath, lacksRight, MISSING, pastQuota, toText } from './object-calls.ts';
+import { askThrough, callFor, DENIED, encodePath, lacksRight, MISSING, pastQuota, toText } from './object-calls.ts';
 import { KvMount, type KvSettings, type Secret } from './vault-kv.ts';
 
 const MOUNTS = '/v1/sys/internal/ui/mounts';
@@ -29,6 +30,10 @@ const STANDBY = [429, 472, 473];
 const GIVE_TOKEN = 'Log in, or give a valid one with --token-file <file> or VAULT_TOKEN';
 const PATHS_PER_QUESTION = 500;
 const DEFAULT_VERSIONS = 10;
+/** Node keeps no more idle connections to one server. */
+const MOST_CALLS = 256;
+/** On some ways into a pod or a container, each connection is a process of its own. */
+const MOST_ROUTED_CALLS = 64;
 
 const MOUNT = z.object({
   data: z.object({
@@ -40,6 +45,8 @@ const MOUNT = z.object({
 const CAPABILITIES = z.object({ data: z.record(z.string(), z.array(z.string())) });
 
 export class VaultObjects implements ObjectAccess {
+  readonly window: CallWindow;
+  private readonly ask: Ask;
   private readonly mounts: KvMount[] = [];
   private readonly mountSettings = new Map<KvMount, Promise<KvSettings | null>>();
   private readonly withoutMetadata: string[] = [];
@@ -48,9 +55,13 @@ export class VaultObjects implements ObjectAccess {
   private readonly stamps = new Map<string, string | undefined>();
 
   constructor(
-    private readonly ask: Ask,
+    ask: Ask,
     private readonly hasToken: boolean,
-  ) {}
+    isRouted: boolean,
+  ) {
+    this.window = new CallWindow(isRouted ? MOST_ROUTED_CALLS : MOST_CALLS);
+    this.ask = askThrough(this.window, ask);
+  }
 
   get shortfalls(): Finding[] {
     if (this.withoutMetadata.length === 0) return [];
@@ -81,11 +92,11 @@ export class VaultObjects implements ObjectAccess {
     const path = toPath(prefix);
     const mount = await this.findMount(path);
     if (mount === null) return this.explainNoMount(path);
-    const { keys, findings } = await listSecrets(mount, path);
+    const { keys, findings } = await listSecrets(mount, path, this.window);
     const found: string[] = [];
     const deleted: SearchNotes['deleted'][number][] = [];
     const expired: string[] = [];
-    await callForEach(keys, async (key) => {
+    await this.window.all(keys, async (key) => {
       let secret = await mount.read(key);
       if (hasExpiredSince(secret, asOf)) {
         await mount.undelete(key, secret.version);
@@ -136,13 +147,18 @@ export class VaultObjects implements ObjectAccess {
     return { found: data === null ? null : { value: Buffer.from(data), revision: version, stamp: createdAt } };
   }
 
+  /** A listing also names the secrets that are deleted. */
+  async listExisting(): Promise<Map<string, boolean>> {
+    return new Map();
+  }
+
   changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
-    return callForEach(changes, (change) => pastQuota(() => this.change(change)));
+    return this.window.all(changes, (change) => pastQuota(() => this.change(change)));
   }
 
   async review(changes: readonly PlannedObject[], purpose: 'restore' | 'undo'): Promise<Finding[]> {
     if (purpose === 'undo') return [];
-    const planned = await callForEach(changes, async ({ key, isNew }) => ({
+    const planned = await this.window.all(changes, async ({ key, isNew }) => ({
       key,
       isNew,
       mount: await this.requireMount(key),
@@ -177,12 +193,20 @@ export class VaultObjects implements ObjectAccess {
   private async change({ key: bytes, revision, value, expected, attachment }: ObjectChange): Promise<number | null> {
     const key = toText(bytes);
     const mount = await this.requireMount(key);
+    // Vault itself checks that a secret has no version at all, so such a one needs no read.
+    const isUnknown = mount.version !== 1 && expected === undefined && !this.marks.has(key);
+    const created = isUnknown && value !== null ? await this.write(mount, key, value, 0, attachment) : null;
+    if (created !== null) return created;
     // A deleted secret still has a version, which the write has to name.
     const now = await mount.read(key);
     if (now.data !== (expected === undefined ? null : toText(expected))) return null;
     if (now.data !== null && now.version !== revision) return null;
     if (value === null) return mount.delete(key, now.version).then(() => now.version);
-    const written = await mount.write(key, toText(value), now.version);
+    return this.write(mount, key, value, now.version, attachment);
+  }
+
+  private async write(mount: KvMount, key: string, value: Uint8Array, after: number, attachment?: Uint8Array) {
+    const written = await mount.write(key, toText(value), after);
     if (written === null) return null;
     this.stamps.set(key, written.createdAt);
     const hadNoMetadata = mount.version !== 1 && written.version === 1;
@@ -217,7 +241,7 @@ export class VaultObjects implements ObjectAccess {
     const vault = (verb: string, { key, version }: (typeof later)[number]): string =>
       formatCommand(shellCommand('vault', 'kv', verb, `-versions=${version}`, key));
     const intact = later.filter(({ isDestroyed }) => isDestroyed !== true);
-    await callForEach(intact, async (secret) => {
+    await this.window.all(intact, async (secret) => {
       if ((await this.countKeptVersions(secret.key)) === 1)
         throw new RefusedError(
           'later-version',
@@ -242,7 +266,7 @@ export class VaultObjects implements ObjectAccess {
     const call = { method: 'POST', body: JSON.stringify({ paths }), isQuestion: true, also: [DENIED] } as const;
     const { body } = await callFor(this.ask, 'rights', '/v1/sys/capabilities-self', call);
     const granted = CAPABILITIES.safeParse(tryParseJson(body)).data?.data ?? {};
-    await callForEach(planned, async ({ key, mount, isNew }) => {
+    await this.window.all(planned, async ({ key, mount, isNew }) => {
       const route = mount.route('data', key);
       const has = (capability: string) =>
         granted[route]?.some((each) => each === capability || each === 'root') ?? true;
@@ -316,7 +340,11 @@ function unknownMount(key: string): RefusedError {
 }
 
 /** A path names a secret, a folder or both, and a narrow token may be allowed only one of them. */
-async function listSecrets(mount: KvMount, path: string): Promise<{ keys: string[]; findings: Finding[] }> {
+async function listSecrets(
+  mount: KvMount,
+  path: string,
+  window: CallWindow,
+): Promise<{ keys: string[]; findings: Finding[] }> {
   const folder = path.endsWith('/') ? path : `${path}/`;
   const denial = (error: unknown): RefusedError => {
     if (isDenied(error)) return error;
@@ -335,7 +363,7 @@ async function listSecrets(mount: KvMount, path: string): Promise<{ keys: string
   for (let level = names.map((name) => folder + name); level.length > 0;) {
     for (const name of level) if (!name.endsWith('/')) keys.push(name);
     const folders = level.filter((name) => name.endsWith('/'));
-    level = (await callForEach(folders, async (each) => (await mount.list(each)).map((name) => each + name))).flat();
+    level = (await window.all(folders, async (each) => (await mount.list(each)).map((name) => each + name))).flat();
   }
   return { keys, findings: [] };
 }
