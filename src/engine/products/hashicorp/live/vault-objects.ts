@@ -13,6 +13,7 @@ import type {
   PlannedObject,
   SearchNotes,
 } from '../../../live/objects.ts';
+import { groupBy } from '../../../model/collections.ts';
 import { formatCommand, shellCommand } from '../../../model/command.ts';
 import { type Finding, finding } from '../../../model/finding.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
@@ -163,8 +164,7 @@ export class VaultObjects implements ObjectAccess {
       isNew,
       mount: await this.requireMount(key),
     }));
-    for (let at = 0; at < planned.length; at += PATHS_PER_QUESTION)
-      await this.requireRights(planned.slice(at, at + PATHS_PER_QUESTION));
+    await this.requireRights(planned);
     const unguarded = planned.filter(({ mount }) => mount.version === 1).length;
     const message = `KV version 1 has no check-and-set, so ${counted(unguarded, 'secret is', 'secrets are')} read just before the write`;
     const warning = finding('no-check-and-set', 'warn', message, { fix: 'Stop other writers meanwhile' });
@@ -263,13 +263,18 @@ export class VaultObjects implements ObjectAccess {
   /** A token without the default policy may not ask. The write then shows its rights. */
   private async requireRights(planned: readonly (Omit<PlannedObject, 'value'> & { mount: KvMount })[]): Promise<void> {
     const paths = planned.map(({ key, mount }) => mount.route('data', key));
-    const call = { method: 'POST', body: JSON.stringify({ paths }), isQuestion: true, also: [DENIED] } as const;
-    const { body } = await callFor(this.ask, 'rights', '/v1/sys/capabilities-self', call);
-    const granted = CAPABILITIES.safeParse(tryParseJson(body)).data?.data ?? {};
+    const parts = groupBy(paths.entries(), ([at]) => Math.floor(at / PATHS_PER_QUESTION)).values();
+    const answers = await this.window.all(parts, async (part) => {
+      const question = JSON.stringify({ paths: part.map(([, path]) => path) });
+      const call = { method: 'POST', body: question, isQuestion: true, also: [DENIED] } as const;
+      const { body } = await callFor(this.ask, 'rights', '/v1/sys/capabilities-self', call);
+      return Object.entries(CAPABILITIES.safeParse(tryParseJson(body)).data?.data ?? {});
+    });
+    const granted = new Map(answers.flat());
     await this.window.all(planned, async ({ key, mount, isNew }) => {
       const route = mount.route('data', key);
       const has = (capability: string) =>
-        granted[route]?.some((each) => each === capability || each === 'root') ?? true;
+        granted.get(route)?.some((each) => each === capability || each === 'root') ?? true;
       if (has('create') && has('update')) return;
       const needed = isNew && (await mount.read(key)).version === 0 ? 'create' : 'update';
       if (!has(needed))
