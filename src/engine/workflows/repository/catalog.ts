@@ -11,7 +11,7 @@ import { buildCatalog } from './history/model.ts';
 import { type Catalog, type Contents, isThinned } from './history/types.ts';
 import { readLease } from './lease.ts';
 import { listWholeLog } from './list-log.ts';
-import { type ListedObject, type ObjectStore, readObject, REQUESTS_AT_ONCE } from './object-store.ts';
+import { type ListedObject, type ObjectStore, readObject, RECORDS_AT_ONCE } from './object-store.ts';
 import {
   EXPIRED,
   MAX_RECORD_BYTES,
@@ -113,7 +113,7 @@ async function readRecords(store: ObjectStore, listed: readonly string[]) {
   const names = listed.filter((name) => name.endsWith('.json') && !Number.isNaN(timeInName(name)));
   const read = async (name: string) => ({ name, bytes: await readObject(store, name, MAX_RECORD_BYTES) });
   const [records, unreadable] = [[] as SnapshotRecord[], [] as string[]];
-  for await (const { name, bytes } of inParallel(names, REQUESTS_AT_ONCE, read)) {
+  for await (const { name, bytes } of inParallel(names, RECORDS_AT_ONCE, read)) {
     // It was pruned after the listing.
     if (bytes === null) continue;
     const json = tryParseJson(bytes.toString('utf8'));

@@ -1,7 +1,7 @@
 // The record of damaged objects. A listing does not show damage, so whoever meets it tells everybody else.
 import { z } from 'zod';
 import { inParallel } from '../../system/parallel.ts';
-import { type ListedObject, type ObjectStore, REQUESTS_AT_ONCE } from './object-store.ts';
+import { type ListedObject, type ObjectStore, RECORDS_AT_ONCE } from './object-store.ts';
 import { nameByTime, readJson, SNAPSHOTS, timeInName, writeJson } from './record.ts';
 
 const DAMAGE = 'history/damage';
@@ -72,7 +72,7 @@ async function readRecords(store: ObjectStore): Promise<{ damage: Damage; lastMs
     atMs: timeInName(name) || 0,
     record: await readJson(store, { name, schema: DAMAGE_RECORD }),
   });
-  for await (const { atMs, record } of inParallel(store.list(DAMAGE), REQUESTS_AT_ONCE, read)) {
+  for await (const { atMs, record } of inParallel(store.list(DAMAGE), RECORDS_AT_ONCE, read)) {
     lastMs = Math.max(lastMs, atMs);
     for (const object of record?.intact ?? []) damage.delete(object);
     for (const { object, problem } of record?.damaged ?? []) damage.set(object, problem);

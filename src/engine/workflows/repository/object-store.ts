@@ -42,6 +42,8 @@ export interface ObjectStore {
 }
 
 export const REQUESTS_AT_ONCE = 8;
+/** Records are small and many, so only the round trip limits how fast they are read. */
+export const RECORDS_AT_ONCE = 48;
 /** S3 deletes this many objects in one request. */
 export const REMOVED_AT_ONCE = 1000;
 
