@@ -1,136 +1,83 @@
-// The commands whose work depends on the number of snapshots, keys or deletes, at one size and at ten times that.
-// It needs GNU time, etcd and Consul. Usage: npm run bench:growth -- [--only repository,deletes,snapshots,etcd,consul,native]
-// [--scale 1] [--round-trip-ms 80] [--bin bin/run.js of another build]
-import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+// Every command that reads or moves data and needs no bed of hosts, at a usual size and at ten times that. It needs GNU
+// time, MinIO and the programs of all products, and exits with 1 if a command fails or misses a target.
+// Usage: npm run bench:growth -- [--only keys,snapshots/etcd] [--scale 1] [--round-trip-ms 80] [--restore-runs 1]
+// [--bin bin/run.js of another build]
+import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
-import path from 'node:path';
-import { text } from 'node:stream/consumers';
+import os from 'node:os';
 import { parseArgs } from 'node:util';
-import { recordName } from '../../src/engine/workflows/repository/record.ts';
-import { nameSegment } from '../../src/engine/workflows/repository/segment.ts';
-import { BULK_PRODUCTS, fill, startBulkStore } from '../growth/bulk-stores.ts';
-import { CONTENT, generateBackups } from '../growth/repositories.ts';
 import { BIN } from '../helpers/cli.ts';
-import { bytesField, EtcdWalWriter } from '../helpers/etcd-wal-writer.ts';
-import { TcpProxy } from '../helpers/tcp-proxy.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
-import { type Measured, parseMeasured, TIME } from './gnu-time.ts';
-import { writeEtcdSnapshot } from './inputs.ts';
+import { inOwnNetwork } from '../helpers/without-network.ts';
+import { CLUSTER_PARTS } from './growth/clusters.ts';
+import { MEMBER_PARTS } from './growth/members.ts';
+import { RECORD_PARTS } from './growth/records.ts';
+import { SNAPSHOT_PARTS } from './growth/snapshots.ts';
+import { Trial } from './growth/trial.ts';
+
+const MAX_RATIO = 12;
+const MAX_MB = 400;
 
 const option = (value: string) => ({ type: 'string', default: value }) as const;
 const { values } = parseArgs({
-  options: { only: option(''), scale: option('1'), 'round-trip-ms': option('80'), bin: option(BIN) },
+  options: {
+    only: option(''),
+    scale: option('1'),
+    'round-trip-ms': option('80'),
+    'restore-runs': option('1'),
+    bin: option(BIN),
+    isolated: { type: 'boolean', default: false },
+  },
 });
-
-type Measure = (title: string, words: string[], codes?: number[]) => Promise<void>;
-
-async function run(words: string[], codes = [0]): Promise<Measured> {
-  const [program = '', ...rest] = [...TIME, process.execPath, values.bin, ...words];
-  const child = spawn(program, rest, { stdio: ['ignore', 'ignore', 'pipe'] });
-  const [stderr, code] = await Promise.all([text(child.stderr), new Promise((ended) => child.once('exit', ended))]);
-  assert.ok(codes.includes(code as number), `${words.join(' ')} ended with ${code}: ${stderr}`);
-  return parseMeasured(stderr);
+// A recovery contacts the addresses in its data, so the program starts itself again in a network of its own.
+if (!values.isolated) {
+  const words = [...process.execArgv, ...process.argv.slice(1), '--isolated'];
+  process.exit(spawnSync(...inOwnNetwork(process.execPath, words), { stdio: 'inherit' }).status ?? 1);
 }
 
-/** Hourly snapshots with 14 segments after each. Their content is a stand-in, so nothing is restored from them. */
-async function repository(snapshots: number, root: string, measure: Measure): Promise<void> {
-  function write(name: string, content: Buffer | string): void {
-    fs.mkdirSync(path.dirname(path.join(root, name)), { recursive: true });
-    fs.writeFileSync(path.join(root, name), content);
-  }
-  const { records, segments } = generateBackups(snapshots, { segments: 14 }, Date.now());
-  for (const record of records) {
-    write(record.object, CONTENT);
-    write(recordName(record), JSON.stringify(record));
-  }
-  for (const segment of segments) write(`${nameSegment(segment, CONTENT)}.gz`, CONTENT);
-  await measure('snapshot list --repo', ['snapshot', 'list', '--repo', root]);
-  await measure('doctor --repo', ['doctor', '--repo', root], [0, 3, 10, 11]);
-  const calendar = ['--keep-within', '7d', '--keep-daily', '30', '--keep-monthly', '12'];
-  await measure('snapshot prune, preview', ['snapshot', 'prune', '--repo', root, ...calendar]);
-}
-
-/** A member of etcd whose log deletes its keys in ranges of five. */
-async function deletes(keys: number, root: string, measure: Measure): Promise<void> {
-  const [index, db] = [2 * keys, path.join(root, 'member/snap/db')];
-  fs.mkdirSync(path.dirname(db), { recursive: true });
-  fs.truncateSync(db, writeEtcdSnapshot(db, keys, 32, index).bytes - 32);
-  const log = new EtcdWalWriter(path.join(root, 'member/wal'));
-  const purged = log.file;
-  log.cut(index + 1);
-  const key = (n: number): string => `/bench/key-${String(n).padStart(10, '0')}`;
-  for (let n = 0; n < keys / 5; n++) {
-    const range = Buffer.concat([bytesField(1, key(5 * n)), bytesField(2, key(5 * n + 5))]);
-    log.entry({ term: 2, index: index + n + 1, data: bytesField(5, range) });
-  }
-  log.state(2, '1', index + keys / 5);
-  log.close(4096);
-  fs.rmSync(purged);
-  const tail = ['--prefix', '/bench/', '--tail', '5'];
-  await measure('inspect history, a delete for five keys', ['inspect', 'history', root, ...tail]);
-  await measure('inspect keys, the same', ['inspect', 'keys', root]);
-}
-
-async function snapshots(keys: number, root: string, measure: Measure): Promise<void> {
-  const [older, newer] = [path.join(root, 'older.db'), path.join(root, 'newer.db')];
-  writeEtcdSnapshot(older, keys, 300);
-  writeEtcdSnapshot(newer, keys + 100, 300);
-  await measure('snapshot diff', ['snapshot', 'diff', older, newer]);
-  await measure('inspect keys --json', ['inspect', 'keys', older, '--limit', String(keys), '--json']);
-  await measure('inspect history --tail 5', ['inspect', 'history', older, '--prefix', '/bench/', '--tail', '5']);
-}
-
-const restoreOn = (product: (typeof BULK_PRODUCTS)[number]) => async (keys: number, root: string, measure: Measure) => {
-  let port = 0;
-  const link = await TcpProxy.open(() => port);
-  const store = await startBulkStore(product, link.address);
-  if ('missing' in store) throw new Error(store.missing);
-  port = store.port;
-  try {
-    const [file, journal] = [path.join(root, 'saved.snap'), path.join(root, 'journal')];
-    await fill(store, keys, 'v'.repeat(300));
-    await run(['snapshot', 'save', ...store.wordsFor(store.port), '-o', file]);
-    await store.deleteAll();
-    link.delayMs = Number(values['round-trip-ms']) / 2;
-    const restore = ['kv', 'restore', ...store.wordsFor(Number(link.address.split(':')[1]))];
-    const selected = [...restore, '--prefix', 'app/', '--source', file];
-    await measure(`kv restore, ${product}, preview`, selected);
-    await measure(`kv restore --execute, ${product}`, [...selected, '--journal', journal, '--execute']);
-    assert.equal((await store.readAll()).size, keys);
-    await measure(`kv restore --undo --execute, ${product}`, [...restore, '--undo', journal, '--execute']);
-    assert.equal((await store.readAll()).size, 0);
-  } finally {
-    await link.close();
-    await store.end();
-  }
+const all = [...CLUSTER_PARTS, ...SNAPSHOT_PARTS, ...MEMBER_PARTS, ...RECORD_PARTS];
+const parts = all.filter(({ name, product }) =>
+  values.only.split(',').some((word) => ['', name, product, `${name}/${product}`].includes(word)),
+);
+if (parts.length === 0) throw new Error(`--only takes ${all.map((part) => `${part.name}/${part.product}`).join(', ')}`);
+const settings = {
+  bin: values.bin,
+  roundTripMs: Number(values['round-trip-ms']),
+  restoreRuns: Number(values['restore-runs']),
 };
 
-const GROUPS = [
-  ['repository', 720, 'snapshots', repository],
-  ['deletes', 5000, 'keys', deletes],
-  ['snapshots', 100_000, 'keys', snapshots],
-  ...BULK_PRODUCTS.map((product) => [product, 1000, 'keys', restoreOn(product)] as const),
-] as const;
-
 console.log(
-  '| command | smaller input | wall, cpu, memory | ten times that | growth of wall, cpu |\n|---|---|---|---|---|',
+  `${os.cpus().length} x ${os.cpus()[0]?.model}, Node ${process.version}, load ${os.loadavg()[0]?.toFixed(1)}\n`,
 );
-for (const [name, usual, unit, work] of GROUPS) {
-  if (values.only !== '' && !values.only.split(',').includes(name)) continue;
-  const [size, rows] = [usual * Number(values.scale), new Map<string, Measured[]>()];
-  for (const each of [size, 10 * size]) {
-    const root = temporaryDirectory('raft-inspector-bench-');
-    await work(each, root, async (title, words, codes) => {
-      rows.set(title, [...(rows.get(title) ?? []), await run(words, codes)]);
-    }).finally(() => fs.rmSync(root, { recursive: true, force: true }));
+console.log('| command | product | usual size | ten times that | time | time | ratio | peak memory |');
+console.log('|---|---|---:|---:|---:|---:|---:|---:|');
+for (const { name, product, usual, unit, work } of parts) {
+  const sizes = [1, 10].map((times) => times * Math.ceil(usual * Number(values.scale)));
+  const [trials, startedMs] = [[] as Trial[], performance.now()];
+  for (const size of sizes) {
+    const trial = new Trial(temporaryDirectory('raft-inspector-bench-'), settings);
+    trials.push(trial);
+    try {
+      await work(size, trial);
+    } catch (error) {
+      console.error(`${name}/${product} has failed with ${size} ${unit}:`, error);
+      process.exitCode = 1;
+    } finally {
+      fs.rmSync(trial.root, { recursive: true, force: true });
+    }
   }
-  for (const [title, runs] of rows) {
-    const [small, large] = runs as [Measured, Measured];
-    const cells = runs.map(
-      (m) => `${m.seconds.toFixed(1)} s, ${m.cpuSeconds.toFixed(1)} s, ${m.megabytes.toFixed(0)} MB`,
-    );
-    const growth = [large.seconds / small.seconds, large.cpuSeconds / small.cpuSeconds].map((each) => each.toFixed(1));
-    console.log(`| ${title} | ${size} ${unit} | ${cells.join(' | ')} | ${growth.join(', ')} |`);
+  for (const title of trials[0]!.titles) {
+    const [small, large] = trials.map((trial) => trial.median(title));
+    if (small === undefined || large === undefined) continue;
+    const [ratio, megabytes] = [large.seconds / small.seconds, Math.max(small.megabytes, large.megabytes)];
+    const cells = [
+      ...[title, product, ...sizes.map((size) => `${size.toLocaleString('en')} ${unit}`)],
+      ...[small, large].map(({ seconds }) => `${seconds.toFixed(1)} s`),
+      `${ratio.toFixed(1)}${ratio > MAX_RATIO ? ', missed' : ''}`,
+      `${megabytes.toFixed(0)} MB${megabytes > MAX_MB ? ', missed' : ''}`,
+    ];
+    console.log(`| ${cells.join(' | ')} |`);
+    if (ratio > MAX_RATIO || megabytes > MAX_MB) process.exitCode = 1;
   }
+  console.error(`${name}/${product} took ${((performance.now() - startedMs) / 1000).toFixed(0)} s`);
 }

@@ -38,7 +38,7 @@ export async function startBulkStore(
   return product === 'etcd' ? startEtcd() : product === 'consul' ? startConsul() : startNative(advertised);
 }
 
-export async function fill(store: BulkStore, count: number, value: string): Promise<string[]> {
+export async function fill(store: Pick<BulkStore, 'put'>, count: number, value: string): Promise<string[]> {
   const keys = Array.from({ length: count }, (_, n) => `app/${String(n).padStart(7, '0')}`);
   const parts = Array.from({ length: Math.ceil(count / 50) }, (_, n) => keys.slice(50 * n, 50 * n + 50));
   for await (const _ of inParallel(parts, 4, (part) => store.put(part, value)));
