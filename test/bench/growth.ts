@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 import { BIN } from '../helpers/cli.ts';
 import { temporaryDirectory } from '../helpers/temporary-directory.ts';
 import { inOwnNetwork } from '../helpers/without-network.ts';
-import { CLUSTER_PARTS } from './growth/clusters.ts';
+import { CLUSTER_PARTS, MANY_KEYS_PART } from './growth/clusters.ts';
 import { MEMBER_PARTS } from './growth/members.ts';
 import { RECORD_PARTS } from './growth/records.ts';
 import { SNAPSHOT_PARTS } from './growth/snapshots.ts';
@@ -35,7 +35,7 @@ if (!values.isolated) {
   process.exit(spawnSync(...inOwnNetwork(process.execPath, words), { stdio: 'inherit' }).status ?? 1);
 }
 
-const all = [...CLUSTER_PARTS, ...SNAPSHOT_PARTS, ...MEMBER_PARTS, ...RECORD_PARTS];
+const all = [...CLUSTER_PARTS, MANY_KEYS_PART, ...SNAPSHOT_PARTS, ...MEMBER_PARTS, ...RECORD_PARTS];
 const parts = all.filter(({ name, product }) =>
   values.only.split(',').some((word) => ['', name, product, `${name}/${product}`].includes(word)),
 );

@@ -75,6 +75,29 @@ async function shipBacklog(product: Product, keys: number, trial: Trial): Promis
   await trial.measure('snapshot restore --execute --repo, with the log', ['repo', '--into', 'm1']);
 }
 
+/** The commands that hold something in memory for each key. */
+async function readManyKeys(keys: number, trial: Trial): Promise<void> {
+  const server = await startServer('etcd', trial);
+  const members = Array.from({ length: 7 }, (_, n) => `m${n}`);
+  try {
+    const near = server.wordsFor(server.port);
+    await fill(server, keys, 'v'.repeat(500));
+    await trial.run(['snapshot', 'save', '-o', 'saved.snap', ...near]);
+    for (const name of members) fs.cpSync(server.directory, trial.at(name), { recursive: true });
+    await server.deleteAll();
+    await trial.measure('kv restore, the preview', [...near, '--prefix', server.prefix, '--source', 'saved.snap']);
+  } finally {
+    await server.end();
+  }
+  await trial.measure(
+    'recover compare, seven members',
+    members.map((name) => `${name}=${name}`),
+    ANY_VERDICT,
+  );
+}
+
+export const MANY_KEYS_PART: Part = { name: 'many', product: 'etcd', usual: 10_000, unit: 'keys', work: readManyKeys };
+
 export const CLUSTER_PARTS = PRODUCTS.flatMap((product): Part[] => [
   { name: 'keys', product, usual: 1000, unit: 'keys', work: (keys, trial) => restoreKeys(product, keys, trial) },
   { name: 'backlog', product, usual: 400, unit: 'keys', work: (keys, trial) => shipBacklog(product, keys, trial) },
