@@ -70,12 +70,10 @@ function placeOnHost(host: Host, record: string): RecordPlace {
       return new Map(parts.flatMap((name, at) => (at % 2 === 0 && name ? [[name, parts[at + 1] ?? ''] as const] : [])));
     },
     async write(name, text) {
-      const content = Buffer.from(text);
-      if (content.length > MAX_FILE_BYTES) throw new CheckFailedError('the record is too large', '');
-      const args = [record, name, String(content.length)];
-      output(
-        await host.run(shellScript('sites/shell/record-write.sh'), args, { input: [content], timeoutMs: CALL_MS }),
-      );
+      const bytes = Buffer.byteLength(text);
+      if (bytes > MAX_FILE_BYTES) throw new CheckFailedError('the record is too large', '');
+      const args = [record, name, String(bytes)];
+      output(await host.run(shellScript('sites/shell/record-write.sh'), args, { inputText: text, timeoutMs: CALL_MS }));
     },
     readHolder: async () =>
       parseHolder(output(await host.run(shellScript('sites/shell/lock-read.sh'), [], { timeoutMs: CALL_MS }))),

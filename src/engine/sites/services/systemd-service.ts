@@ -170,7 +170,8 @@ export function systemdService(host: Host, unit: string, findProcesses: FindProc
           if (hasSettled(state.processes.filter(({ identity }) => !old.has(identity)))) return 'started';
           return !state.isActive || (state.awaitsRestart && !state.hasJob) ? 'ended' : null;
         },
-        { ...POLLING, timeoutMs: SERVICE_LIMITS.startMs },
+        // A pause that grew would notice the end of the settling almost half a second late.
+        { intervalMs: SERVICE_LIMITS.settleMs / 2, timeoutMs: SERVICE_LIMITS.startMs },
       );
       if (outcome === 'started') return;
       throwIfKilled(`${unit} on ${host.name} did not start`, state.end);
