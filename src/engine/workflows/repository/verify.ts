@@ -1,3 +1,5 @@
+import fs from 'node:fs';
+import path from 'node:path';
 import type { KeyChange } from '../../disk/replay.ts';
 import { CorruptDataError, RefusedError } from '../../errors.ts';
 import { type Finding, finding } from '../../model/finding.ts';
@@ -23,6 +25,9 @@ import { listAdvisedFindings } from './protection/losses.ts';
 import { catchDamage, openSegment, readStored, unpackSegments, VanishedError } from './read-log.ts';
 import type { Expired, SnapshotRecord } from './record.ts';
 import { decodeEntries, type Segment } from './segment.ts';
+
+/** Small snapshots are read side by side up to about this size, so that not each costs a round trip. */
+const BYTES_AT_ONCE = 16 * 1024 ** 2;
 
 export interface RepositoryVerification {
   readonly snapshots: number;
@@ -105,12 +110,18 @@ class Reading {
     /** Null where the key is missing. */
     const keys = new Map<string, Transform | null>();
     const directory = scratchDirectory(scratch);
-    for (const backup of catalog.backups) {
+    const read = async (backup: Backup) => {
       const { record, history } = backup;
       const isLocked = identity === undefined && record.recipients.length > 0;
       const decrypt = isLocked ? null : await decryptWith(identity, record.recipients);
+      return { record, history, decrypt, found: await this.readSnapshot(backup, decrypt, directory) };
+    };
+    const largest = catalog.backups.reduce((most, { record }) => Math.max(most, record.bytes), 1);
+    const width = Math.min(REQUESTS_AT_ONCE, Math.ceil(BYTES_AT_ONCE / largest));
+    for await (const { record, history, decrypt, found } of inParallel(catalog.backups, width, read)) {
       if (history !== null) keys.set(history, decrypt);
-      await this.readSnapshot(backup, decrypt, directory);
+      this.findings.push(...found);
+      if (found.length > 0) this.damaged.push(...(await confirmDamage(this.store, record)));
     }
     const [rules, cleared] = await Promise.all([loadReplayRules(catalog), readCleared(this.store)]);
     const removed = { expired: catalog.contents.expired, cleared };
@@ -128,21 +139,21 @@ class Reading {
     }
   }
 
-  private async readSnapshot(backup: Backup, decrypt: Transform | null, directory: string): Promise<void> {
+  private async readSnapshot(backup: Backup, decrypt: Transform | null, directory: string): Promise<Finding[]> {
     const { store, options } = this;
     const { record, defect } = backup;
     this.counts.snapshots++;
     if (decrypt === null) this.counts.undecrypted++;
     // The catalog reports one that is missing, or in an archive class of the bucket.
-    if (defect === 'no-object' || defect === 'damaged') return;
+    if (defect === 'no-object' || defect === 'damaged') return [];
+    const own = fs.mkdtempSync(path.join(directory, 'snapshot-'));
     const reading =
       decrypt === null
         ? checkStoredSnapshot(store, record, options)
-        : fetchSnapshot(store, backup, decrypt, directory, options);
-    const found = await findDamage(record.object, reading);
-    if (found.length === 0) return this.noteIntact(record.object, decrypt !== null);
-    this.findings.push(...found);
-    this.damaged.push(...(await confirmDamage(store, record)));
+        : fetchSnapshot(store, backup, decrypt, own, options);
+    const found = await findDamage(record.object, reading).finally(() => fs.rmSync(own, { recursive: true }));
+    if (found.length === 0) this.noteIntact(record.object, decrypt !== null);
+    return found;
   }
 
   /** @param decrypt Undefined if the log has no snapshot, so that only its checksums can be checked. */
