@@ -33,6 +33,7 @@ describe('recover run on a kubeadm control plane', function () {
     const result = await previewAndExecute(bed, 'recover');
     await assertControlPlaneWorks(bed, result, ['kept']);
     assert.deepEqual([result.data.source, await bed.readAll(1)], ['cp-3', {}]);
+    assert.doesNotMatch(await bed.root(3, 'ls -A /var/lib/etcd'), /rehearsal/);
     assert.ok((await revisionOf(bed, 1)) > 1_000_000_000);
     assert.deepEqual(restartedHosts(result), ['cp-1', 'cp-2', 'cp-3']);
     assert.deepEqual(

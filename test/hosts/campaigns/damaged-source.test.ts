@@ -17,6 +17,8 @@ function overwrite(bed: Bed, file: string, right: Buffer | string, wrong: Buffer
   fs.closeSync(fd);
 }
 
+const DROP_INS = '/etc/systemd/system/etcd.service.d';
+
 async function loseMajority(bed: Bed): Promise<void> {
   await bed.stopService(3);
   await Promise.all([bed.wipe(1), bed.wipe(2)]);
@@ -109,6 +111,43 @@ describe('recover run from a source of etcd with damage that only its log shows'
     assert.equal(done.code, 0, done.stdout + done.stderr);
     assert.deepEqual(await readShop(1), ['/registry/shop/limit', 'LIMIT=1000']);
     await assertNotOnLaptop(bed, SECRET);
+  });
+
+  it('takes a start back that ends after its election, but none that has accepted a write', async () => {
+    const bed = theBed();
+    await bed.put('/registry/shop/limit', 'LIMIT=1000', 3);
+    await fillEtcd(bed, 3, 4);
+    await loseMajority(bed);
+    const before = await digestsOfFiles(bed, 3);
+    // The server runs where the tool does not see it, and ends after one request.
+    const endAfter = (request: string) =>
+      bed.root(
+        3,
+        `printf %s "$1" >/etc/brief.sh; mkdir -p ${DROP_INS}; printf %s "$2" >${DROP_INS}/brief.conf; systemctl daemon-reload`,
+        'ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:12379 etcd &\n' +
+          `until etcdctl --endpoints 127.0.0.1:12379 ${request}; do sleep 0.2; done; kill -9 $!; exit 1`,
+        '[Service]\nRestart=no\nExecStartPre=/bin/sh /etc/brief.sh\n',
+      );
+    await endAfter('get a');
+    const elected = await previewAndExecute(bed, 'recover', ['--skip-rehearsal']);
+    assert.equal(elected.data.events.at(-1)?.step, 'take-back', elected.said);
+    assert.equal(await digestsOfFiles(bed, 3), before);
+    assert.match(fs.readFileSync(bed.laptopPath('case-etcd-1/report.html'), 'utf8'), /original files were put back/);
+
+    await endAfter('put a b');
+    const written = await previewAndExecute(bed, 'recover');
+    assert.equal(written.data.events.at(-1)?.step, 'stop', written.said);
+    assert.match(written.error?.hint ?? '', /may have accepted writes.*--no-data-on-hosts/);
+    await bed.root(3, `rm ${DROP_INS}/brief.conf; systemctl daemon-reload`);
+    const undo = written.next.find((line) => line.includes('recover undo')) ?? assert.fail(written.said);
+    for (let line = undo, isUndone = false; !isUndone;) {
+      const { code, stdout, stderr } = await bed.laptop(line);
+      isUndone = code === 0 && line.includes('--execute');
+      if (!isUndone) line = /^Next: (.*undo.*)$/m.exec(stdout + stderr)?.[1] ?? assert.fail(stdout + stderr);
+    }
+    const done = await previewAndExecute(bed, 'recover', ['--no-data-on-hosts']);
+    assert.equal(done.code, 0, done.said);
+    assert.deepEqual(await readShop(1), ['/registry/shop/limit', 'LIMIT=1000']);
   });
 });
 

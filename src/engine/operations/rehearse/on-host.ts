@@ -93,6 +93,11 @@ export async function keepProgram(server: Server, listing: Listing): Promise<voi
   await server.host.run(shellScript('operations/rehearse/shell/keep-program.sh'), args);
 }
 
+/** Removes that copy, once the real server has started. */
+export async function discardProgram({ host }: Server, listing: Listing): Promise<void> {
+  await host.run(shellScript('operations/rehearse/shell/discard-program.sh'), placeArguments(listing));
+}
+
 /** How a start on a copy has ended. `software` is null if no server was started. */
 export interface StartOnCopy {
   readonly verdict: Verdict;

@@ -240,7 +240,8 @@ export class PartialCopy {
   /** A large file that is needed completely is fetched whole, so that an update fetches only differences. */
   private makeDueIfAllWanted({ entry, partial }: OnDemandFile): void {
     const { wanted, contentEnd } = partial.origin;
-    if (wanted.bytes <= this.limits.smallBytes || wanted.bytes + partial.held.bytes < contentEnd) return;
+    const { bytes } = new RangeSet(wanted.ranges.flatMap((range) => partial.absent(...range)));
+    if (bytes <= this.limits.smallBytes || bytes + partial.held.bytes < contentEnd) return;
     // The blocks that it has already are not fetched again.
     releasePartials(partial);
     this.files.set(entry.path, { state: 'due', entry });

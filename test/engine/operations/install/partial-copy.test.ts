@@ -78,7 +78,7 @@ describe('a partial copy of the data on a host', function () {
     const file = path.join(dataDir, 'member/snap/db');
     fs.truncateSync(file, 4 << 20);
     const { host, take } = metered(localHost());
-    const copy = new PartialCopy(path.join(root, 'copy'), { smallBytes: 1 << 20, stepBytes: 8192 });
+    const copy = new PartialCopy(path.join(root, 'copy'), { smallBytes: 1 << 19, stepBytes: 8192 });
     const local = path.join(copy.directory, 'member/snap/db');
     const update = async () => copy.update(await listData({ ...dataOn(dataDir), host }));
     await update();

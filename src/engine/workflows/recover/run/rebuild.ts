@@ -24,7 +24,7 @@ import { removeAtEnd } from '../../../system/remove-at-end.ts';
 import { retry } from '../../../system/wait.ts';
 import { startServers } from '../../../operations/restart/start-server.ts';
 import { prepareFirstMember } from '../../../operations/rejoin/join.ts';
-import { keepProgram, needsKeptProgram } from '../../../operations/rehearse/on-host.ts';
+import { discardProgram, keepProgram, needsKeptProgram } from '../../../operations/rehearse/on-host.ts';
 import { rehearseSnapshot } from '../../../operations/rehearse/rehearse-snapshot.ts';
 import { verifyInCase } from '../../../operations/rehearse/verify-in-case.ts';
 import { alarmsCheck, guarded } from '../../../operations/rehearse/verify.ts';
@@ -87,7 +87,7 @@ export async function rebuildCluster(steps: Steps, { survey, course, pick }: Con
       const restored =
         begun === null && course.situation === 'restore' ? await buildRestored(steps, course, source, pick) : null;
       const hosts = course.hosts.map(({ host }) => host).filter((host) => host !== source || !isInstalled);
-      if (begun === null && pick?.salvaged !== undefined) await keepServerProgram(source, steps.options);
+      if (begun === null && restored === null) await keepServerProgram(source, steps.options);
       await fenceMissing(steps, survey);
       await steps.stop(hosts);
 
@@ -142,6 +142,8 @@ async function start(steps: Steps, source: SurveyedHost, { rebuild, plan }: NewD
     throw await takeBackStart(steps, source, { changeId: rebuild.changeId, plan }, error);
   }
   steps.noteServing();
+  if (plan !== null && mayKeepProgram(source, options))
+    await discardProgram(source.server, await listData(source.server.data));
 }
 
 function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }: NewData): Promise<void> {
@@ -165,10 +167,14 @@ function verify(steps: Steps, source: SurveyedHost, { rebuild: { from }, plan }:
 }
 
 /** A rehearsal on the host needs the program of a container, which can be read only while it runs. */
-async function keepServerProgram({ server, isRunning }: SurveyedHost, { dataOnHosts, rehearsal }: RunOptions) {
+async function keepServerProgram(source: SurveyedHost, options: RunOptions): Promise<void> {
+  if (source.isRunning && mayKeepProgram(source, options))
+    await keepProgram(source.server, await listData(source.server.data));
+}
+
+function mayKeepProgram({ server }: SurveyedHost, { dataOnHosts, rehearsal }: RunOptions): boolean {
   const isNeeded = dataOnHosts === true && rehearsal !== undefined && needsKeptProgram(server);
-  if (isNeeded && isRunning && server.host.abilities.hasServerProgram)
-    await keepProgram(server, await listData(server.data));
+  return isNeeded && server.host.abilities.hasServerProgram;
 }
 
 /** The directory in the case that holds the data which was restored from a snapshot. */

@@ -1,5 +1,6 @@
 // The real server is the first to read the recovered data of a source that stayed on its host. If it ends on that, the original
 // files go back, and the next command fetches and judges all of them.
+import { findWrites } from '../../../cluster/history.ts';
 import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
 import { journalsOf, undoDataChange } from '../../../sites/data.ts';
@@ -10,10 +11,11 @@ import { ServerEndedError } from '../../../operations/restart/start-server.ts';
 import { takeBlockBack } from './block-voters.ts';
 import { disksOf } from './disks.ts';
 import { servesOnCopy } from './rehearsal.ts';
+import { undoRunCommand } from './run-case.ts';
 import type { Steps } from './steps.ts';
 import type { SurveyedHost } from './survey.ts';
 
-/** Takes a failed start back if the server is proven never to have served. Returns the error to report. */
+/** Takes a failed start back if the server is proven to have accepted no write. Returns the error to report. */
 export async function takeBackStart(
   steps: Steps,
   source: SurveyedHost,
@@ -29,7 +31,11 @@ export async function takeBackStart(
   if ((!isRehearsal && plan.partlyRead === undefined) || journal.sinceRebuild('serving').length > 0) return error;
   await steps.stop([source], { kind: 'idle', server, access: options.access });
   const isBegun = journalsOf(await listData(server.data), changeId).undo !== undefined;
-  if (!isBegun && (await mayHaveServed(steps, source, plan))) return error;
+  if (!isBegun && (await mayHoldWrites(steps, source, plan)))
+    return Object.assign(error, {
+      hint: `${error.hint}. It may have accepted writes, so the original files were not put back. If its data is the cause, undo the run, and repeat it with --no-data-on-hosts`,
+      next: [...error.next, undoRunCommand(steps.runCase.directory)],
+    });
   // A wrong setting must not cost the next command the fetching of all data.
   if (!isBegun && isRehearsal && (await servesOnCopy(steps, source, plan))) return error;
   journal.note({ event: 'taking-back' });
@@ -38,7 +44,7 @@ export async function takeBackStart(
       await undoDataChange(server.data, changeId);
       await undoSettingsChange(server, changeId);
       await takeBlockBack(steps, source);
-      return 'the server never served, and has its original files again';
+      return 'the server accepted no write, and has its original files again';
     }),
   );
   const advice = `The original files are back on ${name}. The next run fetches and checks all of them, and chooses anew`;
@@ -51,13 +57,11 @@ function hasEnded(error: InspectorError): boolean {
   return error instanceof ServerEndedError || !isOpen;
 }
 
-/** A leader appends an entry before it serves. A log that cannot be read proves nothing. */
-async function mayHaveServed({ runCase, options }: Steps, source: SurveyedHost, { outcome }: RecoveryPlan) {
-  const { reading } = await disksOf(runCase, options).readLog({ ...source, isRunning: false }, Infinity);
-  if (reading === null) return true;
-  const { log, lastEntry, damage } = reading.report;
-  return (
-    damage.some(({ tail }) => (tail?.index ?? 0) > outcome.lastEntry.index) ||
-    Math.max(log.lastIndex, lastEntry.index) > outcome.lastEntry.index
-  );
+/** A server may end after its election, whose entries do not count. A log that cannot be read proves nothing. */
+async function mayHoldWrites({ runCase, options }: Steps, source: SurveyedHost, { outcome }: RecoveryPlan) {
+  const from = outcome.lastEntry.index + 1;
+  const disk = await disksOf(runCase, options).readLog({ ...source, isRunning: false }, from);
+  if (disk.reading === null || disk.reading.report.damage.some(({ tail }) => (tail?.index ?? 0) >= from)) return true;
+  const isHousekeeping = await source.server.product.recovery.loadHousekeepingTest?.();
+  return findWrites(disk, from, isHousekeeping ?? (() => false)) !== null;
 }
