@@ -153,7 +153,8 @@ function whatWasDone(run: RunReport, files: PlanFiles | null): string {
         ? `The data${on} got the new addresses.`
         : `The member${on} was made a cluster of one.${newId}`,
     ),
-    ...say('take-back', (on) => `A start${on} failed, after which the original files were put back.`),
+    // The undo of single steps is recorded as the same step.
+    ...(run.state === 'undone' ? [] : say('take-back', (on) => `The original files were put back${on}.`)),
     ...say('restore', (on) => `The snapshot ${run.source ?? ''} was restored${on}.`),
     ...say('start', (on) => `The service was started${on}.`),
     ...say('fence', (_, hosts) => `${hosts} could not be reached, and got the stop mark.`),
