@@ -56,6 +56,7 @@ export async function findCandidates(sources: KeySources, selection: Selection, 
  * chosen version does not matter. A request after one that is in doubt was judged by it, and so is in doubt too.
  */
 function findDoubts(history: History, rules: KeyRules, until: LogIndex | undefined): KeyChange[] {
+  if (!history.changes.some(isInDoubt)) return [];
   const chosen = chooseVersions(history, rules, until);
   const doubts = new Map<Key, KeyChange[]>();
   for (const change of history.changes) {
@@ -198,6 +199,7 @@ export function orderCandidates(candidates: readonly Candidate[], rules: Pick<Ke
     .map((candidate) => ({ candidate, rank: rank(candidate), key: candidate.change.key }))
     .sort((a, b) => a.rank - b.rank || (a.key < b.key ? -1 : 1))
     .map(({ candidate }) => candidate);
+  if (sorted.every(({ object }) => object === null)) return sorted;
   const dependants = new Map(sorted.map(({ object }) => [object?.uid, [] as Candidate[]]));
   const missingOwners = new Map<Candidate, number>();
   for (const candidate of sorted) {
