@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import { START_BLOCKER } from '../../../src/engine/system/start-blocker.ts';
 import { type Bed, useBed, waitFor } from '../bed/bed.ts';
 import { assertNotOnLaptop, breakPage, digestsOfFiles, fillEtcd, limitLink, SECRET } from '../data-on-hosts-helpers.ts';
 import { previewAndExecute, recoverRun } from '../run-helpers.ts';
@@ -111,6 +112,37 @@ describe('recover run from a source of etcd with damage that only its log shows'
     assert.equal(done.code, 0, done.stdout + done.stderr);
     assert.deepEqual(await readShop(1), ['/registry/shop/limit', 'LIMIT=1000']);
     await assertNotOnLaptop(bed, SECRET);
+  });
+
+  it('finishes a take-back after a kill, with the files of the source half swapped', async () => {
+    const bed = theBed();
+    await bed.put('/registry/shop/limit', 'LIMIT=1000', 3);
+    await fillEtcd(bed, 3, 12);
+    await loseMajority(bed);
+    await breakPage(bed, 3);
+    await limitLink(bed, '20');
+    // From the start of the server on, the script that moves a log waits there, and then dies.
+    await bed.root(
+      3,
+      `printf %s "$1" >/etc/dying; mkdir -p ${DROP_INS}; printf %s "$2" >${DROP_INS}/dying.conf; systemctl daemon-reload`,
+      '#!/bin/sh\ncase "$*" in *.wal*) rm /usr/local/bin/mv /etc/dying; sleep 3; kill -9 $PPID ;; *) exec /usr/bin/mv "$@" ;; esac\n',
+      '[Service]\nExecStartPre=-+/usr/bin/install /etc/dying /usr/local/bin/mv\n',
+    );
+    const execute = ['--execute', '--confirm', (await recoverRun(bed)).data.confirm];
+    const killed = bed.spawnCli(['recover', 'run', ...bed.hostFlags(), ...execute]);
+    await waitFor('the swap back', () => !fs.existsSync(bed.path(3, '/etc/dying')), 240_000);
+    await killed.killGroup('SIGKILL');
+    assert.equal(await bed.root(3, `head -c 4096 ${DB}`), START_BLOCKER);
+
+    const repeat = async () => {
+      const result = await recoverRun(bed, execute);
+      return result.code !== 4 && result;
+    };
+    const continued = await waitFor('the lock to end', repeat, 300_000);
+    assert.equal(continued.data.events.at(-1)?.step, 'take-back', continued.said);
+    const done = await bed.laptop(continued.next.at(-1)!);
+    assert.equal(done.code, 0, done.stdout + done.stderr);
+    assert.deepEqual(await readShop(1), ['/registry/shop/limit', 'LIMIT=1000']);
   });
 
   it('takes a start back that ends after its election, but none that has accepted a write', async () => {
