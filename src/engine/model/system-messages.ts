@@ -6,6 +6,7 @@ import {
   fatal,
   fault,
   general,
+  inStack,
   type KnownMessage,
   type LogRules,
   ofClient,
@@ -83,6 +84,8 @@ const PROCESS: readonly KnownMessage[] = [
   general(fatal('invalid value … for flag -', causes.BAD_SETTINGS)),
   fatal('runtime: out of memory', causes.OUT_OF_MEMORY),
   fatal('fatal error: out of memory', causes.OUT_OF_MEMORY),
+  fatal('fatal error: runtime: cannot allocate memory', causes.OUT_OF_MEMORY),
+  fatal('fatal error: pageAlloc: out of memory', causes.OUT_OF_MEMORY),
   general(fatal('cannot allocate memory', causes.OUT_OF_MEMORY)),
   general(fatal('error="out of memory', causes.OUT_OF_MEMORY)),
   general(fatal('The paging file is too small', causes.OUT_OF_MEMORY)),
@@ -121,7 +124,7 @@ const BOLT: readonly KnownMessage[] = [
   general(fatal('signal SIGBUS: bus error', causes.DATA_DAMAGED, logged.DISK_ERROR)),
   // A crash in the code that walks the pages suggests damage, and does not prove it.
   ...['freelist', 'Cursor', 'node', 'Bucket).pageNode', 'DB).page', 'Tx).checkBucket'].map((type) =>
-    general(fatal(`[running]:…bolt.(*${type}`, causes.DATA_DAMAGED, logged.DISK_ERROR)),
+    inStack(fatal(`[running]:…bolt.(*${type}`, causes.DATA_DAMAGED, logged.DISK_ERROR)),
   ),
 ];
 

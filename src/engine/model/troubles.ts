@@ -91,6 +91,8 @@ export interface KnownMessage {
    * peers.
    */
   readonly precedence?: 'general' | 'decisive';
+  /** Set for a place in a stack trace. It counts only if the crash names no reason. */
+  readonly isInStack?: true;
   /** Set if it is logged once, when a state changes. Others are repeated for as long as their condition lasts. */
   readonly isOnce?: true;
   /**
@@ -194,6 +196,7 @@ export const slow = messageOf('symptom', 'speed');
 export const ofClient = messageOf('symptom', 'client');
 
 export const general = (message: KnownMessage): KnownMessage => ({ ...message, precedence: 'general' });
+export const inStack = (message: KnownMessage): KnownMessage => ({ ...general(message), isInStack: true });
 export const decisive = (message: KnownMessage): KnownMessage => ({ ...message, precedence: 'decisive' });
 export const once = (message: KnownMessage): KnownMessage => ({ ...message, isOnce: true });
 export const usualInPods = (message: KnownMessage): KnownMessage => ({ ...message, isUsualInPods: true });

@@ -35,7 +35,7 @@ export function isFallback({ causes: [cause] }: KnownMessage): boolean {
 function specificityOf(message: KnownMessage): number {
   const isGeneral = message.precedence === 'general';
   const byWeight = {
-    fatal: isGeneral ? 3 : 5,
+    fatal: message.isInStack ? 2.25 : isGeneral ? 3 : 5,
     lasting: 4,
     fault: isGeneral ? 2.5 : 4,
     symptom: isGeneral ? 1 : 2,

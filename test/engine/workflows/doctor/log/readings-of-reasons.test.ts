@@ -40,6 +40,19 @@ describe('the reason within a known message', () => {
       assert.match(diagnosis.repair, advice);
     });
 
+  for (const [head, cause] of [
+    ['fatal error: runtime: cannot allocate memory', 'out-of-memory'],
+    ['fatal error: pageAlloc: out of memory', 'out-of-memory'],
+    ['panic: mmap: cannot allocate memory', 'out-of-memory'],
+    ['panic: write /srv/ash/raft.db: no space left on device', 'disk-full'],
+    ['panic: runtime error: index out of range [7] with length 0', 'data-damaged'],
+  ])
+    it(`takes a crash in the pages of bbolt for ${cause} after "${head}"`, async () => {
+      const call = 'go.etcd.io/bbolt.(*Bucket).pageNode(0xc000, 0x2)\n\t/src/bbolt/bucket.go:712 +0x1f';
+      const { diagnosis } = await explainText(`${head}\n\ngoroutine 41 [running]:\n${call}`);
+      assert.equal(diagnosis?.cause, cause);
+    });
+
   it('does not join a line to the longest one if another line begins with the same word', async () => {
     const lines = ['member a1 is healthy', `${HEALTH}: dial tcp 192.0.2.2:2379: i/o timeout`, 'member c3 is healthy'];
     const { diagnosis } = await explainText(lines.join('\n'));
