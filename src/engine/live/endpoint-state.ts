@@ -29,6 +29,8 @@ export interface EndpointState {
   readonly flaw?: CertificateFlaw;
   /** Set with `no-leader` if it takes connections and does not answer. */
   readonly isMute?: true;
+  /** Set with `no-leader` if it answers, but the request that would show its leader ran out of time. */
+  readonly isLate?: true;
   /** Set with `sealed` if it gets its key from a key service, and so takes no unseal keys. */
   readonly unsealsItself?: true;
   readonly memberId: string | null;

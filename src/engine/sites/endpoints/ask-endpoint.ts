@@ -34,7 +34,7 @@ export async function askEndpoint(
 ): Promise<EndpointState> {
   const ask = await product.client.loadAskEndpoint();
   return repeatAfterStall(timeoutMs, (call) => askOnce(ask, connection, endpoint, call.timeoutMs), {
-    isMissed: hasMissedRequest,
+    isMissed: (state) => hasMissedRequest(state) || state.isLate === true,
   });
 }
 

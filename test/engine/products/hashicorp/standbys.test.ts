@@ -39,6 +39,15 @@ describe('a standby', () => {
       assert.equal(facts.state, state);
     });
 
+  it('is not said to know no leader if the time has only run out', async () => {
+    const facts: EndpointFacts = {};
+    const health = serve({ '/v1/sys/health': VAULT });
+    const get = async (path: string) => (path === configuration ? null : health(path));
+    await askVault(get, (more) => Object.assign(facts, more));
+    assert.deepEqual([facts.state, facts.isLate], ['no-leader', true]);
+    assert.match(facts.problem!, /in time/);
+  });
+
   it('of OpenBao is not asked for a snapshot', async () => {
     const find = (health: object, address?: string) =>
       findActiveNode(serve({ '/v1/sys/health': health, [leader.path]: { leader_address: address } }));

@@ -144,6 +144,8 @@ export async function askVault(get: Get, learn: Learn, getAnonymously?: Get): Pr
   // A standby keeps naming the last active node for ever. Only a request that it passes on shows that there is one.
   const [leader, passedOn] = await Promise.all([get('/v1/sys/leader'), get(APIS.vault.configuration)]);
   learn({ index: parseAs(VAULT_LEADER, leader)?.raftappliedindex ?? null });
+  if (health.standby && passedOn === null)
+    learn({ isLate: true, problem: 'no active node answers through it in time' });
   const servers = parseAs(CONFIGURATION, passedOn)?.servers ?? [];
   const isOpenBaoStandby = health.standby && isOpenBao(parseAnswer(answer.body));
   if (await showsActiveNode(passedOn, servers, isOpenBaoStandby, getAnonymously))
