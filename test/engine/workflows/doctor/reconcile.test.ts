@@ -36,6 +36,13 @@ describe('the checks of doctor beside its diagnosis', () => {
     }
   });
 
+  it('name each flag of a recovery once', () => {
+    const majority = wrong('majority', '', `${IF_LOST} --cacert ca.pem --profile p. Or wait`);
+    const recover = command('recover run', [], { profile: 'p' });
+    const [{ fix }] = reconcileClusterChecks([majority], diagnosed('majority-lost', { server: null }, { recover }));
+    assert.match(fix!, /do: raft-inspector recover run --profile p\. Or wait$/);
+  });
+
   it('do not fit a server to its own side of a split', () => {
     const checks = [
       warning('initial-cluster', 'outdated', 'Set it'),

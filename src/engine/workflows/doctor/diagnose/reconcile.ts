@@ -36,6 +36,8 @@ const SYMPTOMS = ['margin', 'endpoints', 'term', 'pods', 'services'];
 const SYMPTOMS_ON_HOST = ['serving', 'identity'];
 /** These checks of a host take the members in its own data for the right ones. */
 const TRUSTING_OWN_DATA = ['initial-cluster', 'membership', 'identity'];
+/** The command ends its sentence, and may have got the operator's credentials or profile already. */
+const RECOVER_WITH_FLAGS = new RegExp(`${RECOVER_ON_HOSTS}(?: -.+?(?=\\. |$))?`, 'gm');
 const SPLITS = [OTHER_CLUSTER.id, OTHER_HISTORY.id];
 
 export function reconcileClusterChecks(checks: readonly DoctorCheck[], found: Diagnosed): readonly DoctorCheck[] {
@@ -82,7 +84,7 @@ function faultyServers({ diagnosis, hostFindings, learnsNewAddresses }: Diagnose
 function reviseAdvice(checks: readonly DoctorCheck[], explained: readonly string[], found: Diagnosed): DoctorCheck[] {
   return checks.map((check) => {
     if (check.fix === undefined || check.fixCommand !== undefined) return check;
-    const completed = check.fix.replaceAll(RECOVER_ON_HOSTS, () => formatCommand(found.recover));
+    const completed = check.fix.replaceAll(RECOVER_WITH_FLAGS, () => formatCommand(found.recover));
     return {
       ...check,
       fix: explained.includes(check.name) ? `${FOLLOW} first. If this remains: ${completed}` : completed,
