@@ -186,9 +186,15 @@ function refuseTarget(catalog: Catalog, timelines: readonly Timeline[], target: 
   );
   const reason =
     isThinned && after !== undefined ? ', because the retention keeps only single snapshots of that time' : '';
+  const entries = nearest.map(flags).join(' or ');
+  // The oldest state may lack all that was written since the backups began.
+  const advice =
+    before === undefined && beforeMs !== undefined
+      ? `Give --before a later time, just before the loss. For the oldest state, give ${entries} instead`
+      : `Give ${entries} instead`;
   return new RefusedError(
     before === undefined ? 'snapshot-too-late' : 'log-gap',
     `the repository does not hold ${wanted}${reason}. The nearest ${nearest.length === 1 ? 'state that it holds is' : 'states that it holds are'} ${nearest.map(describePoint).join(' and ')}`,
-    `Give ${nearest.map(flags).join(' or ')} instead. snapshot list --repo shows what can be restored`,
+    `${advice}. snapshot list --repo shows what can be restored`,
   );
 }

@@ -92,6 +92,10 @@ describe('the choice of a restore from a described repository', () => {
     );
   });
 
+  it('asks for a later time if the backups begin after the given one', () => {
+    assert.throws(() => chooseRestore(holed, { beforeMs: at(5) }), { hint: /^Give --before a later time/ });
+  });
+
   it('accepts the time of a snapshot as the screens round it, and no later one', () => {
     const catalog = catalogOf([saved(100, 10.005)]);
     const chosen = [1000, 1001, 2000].map((ms) => choose(catalog, { beforeMs: at(10) + ms }));
