@@ -51,7 +51,7 @@ export function* statusScreen(lines: readonly StatusLine[], nowMs: number, style
       cell: ({ provenAt }) => provenAt && `${roughly(Math.max(0, nowMs - Date.parse(provenAt)))} ago`,
       drop: 4,
     },
-    { header: 'DRILL', cell: (row) => (row.isDrillDue ? style.state('due') : day(row.drillDueAt)), drop: 3 },
+    { header: 'NEXT DRILL', cell: (row) => (row.isDrillDue ? style.state('due') : day(row.drillDueAt)), drop: 3 },
     {
       header: 'CHANGE',
       cell: ({ change }) => change && style.caution(change === 'running' ? change : 'open'),

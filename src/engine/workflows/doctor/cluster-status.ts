@@ -1,6 +1,6 @@
 // Condenses what doctor has found about a cluster and its backups into one row. It judges nothing by itself.
 import { EXIT, type ExitCode, type InspectorError } from '../../errors.ts';
-import { command, type Command } from '../../model/command.ts';
+import { command, type Command, formatCommand } from '../../model/command.ts';
 import { checkStatus, type DoctorCheck, overallState } from '../../model/doctor-check.ts';
 import { RESTORE_DRILL } from '../../model/drill-names.ts';
 import { showList, showTime } from '../../model/measure-words.ts';
@@ -113,11 +113,14 @@ const ofCheck = (check: DoctorCheck | undefined, isCause: boolean): Problem[] =>
     : [{ cause: isCause ? (check.cause?.id ?? check.name) : null, text: check.brief ?? check.detail }];
 
 function explainHealth(facts: StatusFacts): Problem {
-  const { seen, investigation, failure, next } = facts;
+  const { seen, investigation, changes, failure, next } = facts;
   const diagnosis = investigation?.diagnosis;
   if (diagnosis != null) {
     const where = diagnosis.servers.length === 0 ? '' : `: ${showList(diagnosis.servers)}`;
-    return { cause: diagnosis.cause, text: diagnosis.summary + where, next: next?.[0] };
+    // The faults of a change that stopped halfway must not be repaired by hand.
+    const isContinued = changes?.next.some((each) => next?.[0] && formatCommand(each) === formatCommand(next[0]));
+    const unfinished = isContinued ? changes?.findings.find(({ rule }) => rule === 'change-unfinished') : undefined;
+    return { cause: diagnosis.cause, text: unfinished?.message ?? diagnosis.summary + where, next: next?.[0] };
   }
   const checks = listChecks(facts);
   const [failed] = ofCheck(checks.find(({ ok }) => ok === false) ?? checks.find(({ isUnread }) => isUnread), true);

@@ -75,6 +75,13 @@ describe('the status of a cluster, with facts that the test builds', () => {
     assert.deepEqual([row.change, row.problem, formatCommand(next!)], ['unfinished', 'an upgrade', 'go on']);
   });
 
+  it('names an interrupted change in place of the fault that it has left, but not of another', () => {
+    const changes = { findings: [{ rule: 'change-unfinished', message: 'a recovery' }], next: [{ line: 'go on' }] };
+    const ill = cluster([], { diagnosis: { cause: 'join-settings', summary: 'A setting', servers: [] } });
+    const problems = ['go on', 'repair'].map((line) => summarize({ ...ill, changes, next: [{ line }] }).row.problem);
+    assert.deepEqual(problems, ['a recovery', 'A setting']);
+  });
+
   it("keeps a problem on one line, and a profile's name text", () => {
     const line = summarize(cluster([wrong('members', `\u001b[2J${'long '.repeat(80)}\nmore`, '')]), 'a"b');
     const shown = [...statusScreen([line], 0, createStyle())];
