@@ -130,11 +130,9 @@ function describeStanding(
   const done = reached.filter(({ isDone }) => isDone).length;
   const count = `${done < members.length ? `${done} of ` : done > 1 ? 'all ' : ''}${counted(members.length, 'member')}`;
   if (isAborting) return ['PREVIEW', `end ${describeVersionChange(plan)} at ${count}, nothing changed`];
+  const extent = done === reached.length ? 'without a restart' : `for ${counted(reached.length - done, 'member')}`;
   if (report.state === 'preview' && plan.rollBack !== undefined)
-    return [
-      'PREVIEW',
-      `${describeVersionChange(plan)} for ${counted(reached.length - done, 'member')}, nothing changed`,
-    ];
+    return ['PREVIEW', `${describeVersionChange(plan)} ${extent}, nothing changed`];
   const gap = longestGapMs === null ? '' : `, longest gap ${showDuration(longestGapMs)}`;
   const hasStopped = findings.some(({ rule }) => rule === 'upgrade-stopped');
   return [hasStopped ? 'STOPPED' : showState(report), `${describeVersionChange(plan)}: ${count}${gap}`];

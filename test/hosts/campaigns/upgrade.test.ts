@@ -51,6 +51,7 @@ describe('a rolling upgrade through the services of the hosts', () => {
       '--execute',
     );
     assert.deepEqual(await pids(), before);
+    await upgrade(0, /PREVIEW .* without a restart[^]*Next: .*--execute/, 'abort', 'up.yaml', '--roll-back');
 
     const onAll = (script: string): Promise<unknown> => Promise.all(bed().members.map((n) => bed().root(n, script)));
     await onAll('ln -sfn /opt/next/etcd /usr/bin/etcd; echo ETCD_SNAPSHOT_COUNT=many >>/etc/default/etcd');
