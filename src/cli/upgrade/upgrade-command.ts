@@ -178,8 +178,8 @@ async function previewAnswer(
   const hasHosts = opened.hosts !== null;
   const isDue = request.begin !== undefined || listUnrestored(plan, request.events).length > 0;
   // A rollback that restarts no member still has to end the upgrade, and to take back what was installed.
-  if (isOver(shown) && isDue) return upgradeAnswer({ ...shown, state: 'preview' }, plan, list, [again], { hasHosts });
-  if (isOver(shown)) return upgradeAnswer(shown, plan, list, [], { hasHosts });
+  const state = isDue && shown.state === 'done' ? 'preview' : shown.state;
+  if (isOver(shown)) return upgradeAnswer({ ...shown, state }, plan, list, isDue ? [again] : [], { hasHosts });
   const forecast = await previewUpgrade(request);
   for (const obstacle of forecast.obstacles) withClusterNamed(obstacle, opened.connection);
   offerOverrides(forecast.obstacles, again, overrides);
