@@ -65,7 +65,7 @@ spec:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: raft } } }
       containers:
         - name: member
-          image: raft-inspector:0.5.0
+          image: raft-inspector:0.6.0
           command:
             - sh
             - -ec
