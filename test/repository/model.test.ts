@@ -11,7 +11,7 @@ import { FIRST_THINNING_SEED } from './model/steps.ts';
 const SEEDS = process.env['RAFT_INSPECTOR_REPOSITORY_SEEDS'];
 const [FIRST = 1, LAST = FIRST] = SEEDS?.split('-').map(Number) ?? [1, 200];
 /** Seeds that once failed in the soak. */
-const FAILED_SEEDS = [10_175, 104_438];
+const FAILED_SEEDS = [10_026, 10_175, 10_345, 104_438];
 
 describe('a backup repository, in random sequences on a simulated cluster', function () {
   this.timeout(300_000 + (LAST - FIRST) * 300);

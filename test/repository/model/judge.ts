@@ -57,6 +57,8 @@ class Judge {
   /** How often the cluster had been replaced when the tool last reported a backup. */
   private replacementsSeen = 0;
   private isEmptySuccessor = false;
+  /** Set if such a successor has passed for the old cluster. A shipper compares their entries, and may still refuse it. */
+  private hasPassedForOld = false;
   private isRefused = false;
   /** Set while the cluster is one that the tool has made from the backups, or that they have taken. */
   private mustBeAccepted = false;
@@ -152,11 +154,11 @@ class Judge {
   private replaceKeys(keys: string[]): void {
     this.earlierClusters.push(this.keys);
     this.keys = [...keys];
-    [this.mustBeAccepted, this.mustBeRefused, this.isRecorded] = [false, false, false];
+    [this.mustBeAccepted, this.mustBeRefused, this.isRecorded, this.hasPassedForOld] = [false, false, false, false];
   }
 
   private async override(): Promise<void> {
-    [this.isRefused, this.isEmptySuccessor, this.mustBeRefused] = [false, false, false];
+    [this.isRefused, this.isEmptySuccessor, this.mustBeRefused, this.hasPassedForOld] = [false, false, false, false];
     await this.note(await this.world.save({ overrides: ['other-cluster'] }));
   }
 
@@ -183,6 +185,8 @@ class Judge {
       this.replaceKeys(kept);
       [this.isEmptySuccessor, this.mustBeAccepted] = [false, mustBeAccepted && this.lost.size === 0];
       this.isRecorded = this.mustBeAccepted;
+      // The record admits these servers again, although nobody has looked yet.
+      this.isRefused &&= !this.isRecorded;
       await this.write(count);
       await this.catchUp();
       if (this.isShipping && this.mustBeAccepted) this.count('changes that a shipper has followed');
@@ -236,8 +240,9 @@ class Judge {
     this.hadTwin ||= wasReplaced && index === before?.index && !this.isShipping;
     this.endsWithTwin = index === before?.index && (wasReplaced || this.endsWithTwin);
     this.acknowledged = { keys: [...this.keys], index };
+    this.hasPassedForOld = !this.isShipping && (this.hasPassedForOld || (this.isEmptySuccessor && isOther));
     [this.mayLack, this.isRefused, this.isEmptySuccessor] = [false, false, false];
-    this.mustBeAccepted = this.lost.size === 0;
+    this.mustBeAccepted = this.lost.size === 0 && !this.hasPassedForOld;
   }
 
   /** Whether the repository had nothing left that names a cluster, before it took the last snapshot. */
