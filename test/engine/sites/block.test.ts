@@ -62,4 +62,17 @@ describe('the block of old voters', () => {
     assert.deepEqual([diagnosis?.cause, diagnosis?.servers], ['old-voter-back', ['consul-1']]);
     assert.equal(formatCommand(next[0]!), 'raft-inspector recover run --host consul-3,192.0.2.11');
   });
+
+  it('makes doctor name a voter that runs again before a member that is cut off for no known reason', () => {
+    const facts = { voters: [lost], running: [lost], uneven: [], open: [], damaged: [] };
+    const cutOff = { cause: 'cut-off', summary: '', servers: [], evidence: ['silent'], repair: '', unconfirmed: [] };
+    const judge = (found: object, others = {}) =>
+      withOldVoters({ diagnosis: { ...cutOff, ...found }, next: [] }, { ...facts, ...others }, command('recover run'))
+        .diagnosis!;
+    const { cause, evidence } = judge({ isReasonUnknown: true });
+    assert.deepEqual([cause, evidence.length, evidence[1]], ['old-voter-back', 2, 'silent']);
+    assert.equal(judge({}).cause, 'cut-off');
+    assert.equal(judge({ isReasonUnknown: true, cause: 'start-failed' }).cause, 'start-failed');
+    assert.equal(judge({ isReasonUnknown: true }, { running: [], uneven: ['consul-3'] }).cause, 'cut-off');
+  });
 });

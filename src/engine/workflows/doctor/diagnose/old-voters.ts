@@ -1,7 +1,7 @@
 // Whether the voters that a recovery has left behind are still kept away, and whether one of them runs again.
 import { unlessFailed } from '../../../live/failures.ts';
 import { type BlockedVoter, needsRules, showVoter } from '../../../model/block.ts';
-import { BLOCK_UNEVEN, OLD_VOTER_BACK } from '../../../model/causes.ts';
+import { BLOCK_UNEVEN, CUT_OFF, OLD_VOTER_BACK } from '../../../model/causes.ts';
 import { type ToolCommand, withFlags } from '../../../model/command.ts';
 import { causedBy, type DoctorCheck, good, warning, wrong } from '../../../model/doctor-check.ts';
 import { showList } from '../../../model/measure-words.ts';
@@ -74,7 +74,10 @@ export function checkOldVoters(facts: OldVoterFacts | null): DoctorCheck[] {
   return [good(CHECK, `${isBlocked ? 'blocked' : 'left behind'} since a recovery: ${all}`)];
 }
 
-/** Another fault is repaired first, and its diagnosis also names the old voters. */
+/**
+ * Another fault is repaired first, and its diagnosis also names the old voters. A member that is cut off for no known
+ * reason is the exception, because there is no repair for it, and running old voters may be that reason.
+ */
 export function withOldVoters(
   verdict: Verdict,
   facts: OldVoterFacts | null,
@@ -83,13 +86,16 @@ export function withOldVoters(
   const [{ cause, detail } = { detail: '' }] = checkOldVoters(facts);
   if (facts === null || cause === undefined) return verdict;
   const { diagnosis } = verdict;
-  if (diagnosis !== null) return { ...verdict, diagnosis: { ...diagnosis, evidence: [...diagnosis.evidence, detail] } };
+  const evidence = diagnosis?.evidence ?? [];
+  const mayExplain = facts.running.length > 0 && diagnosis?.cause === CUT_OFF.id && diagnosis.isReasonUnknown === true;
+  if (diagnosis !== null && !mayExplain)
+    return { ...verdict, diagnosis: { ...diagnosis, evidence: [...evidence, detail] } };
   const { id, summary, repair } = cause;
   const servers = facts.running.length > 0 ? [...new Set(facts.running.map(({ name }) => name))] : [...facts.uneven];
   const named = [recover.flags['host'] ?? []].flat();
   const host = [...named, ...new Set(facts.running.map(({ ip }) => ip))].join(',');
   return {
-    diagnosis: { cause: id, summary, servers, evidence: [detail], repair, unconfirmed: [] },
+    diagnosis: { cause: id, summary, servers, evidence: [detail, ...evidence], repair, unconfirmed: [] },
     next: [named.length === 0 ? recover : withFlags(recover, { host })],
   };
 }
