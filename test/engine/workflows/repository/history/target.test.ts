@@ -94,6 +94,8 @@ describe('the choice of a restore from a described repository', () => {
 
   it('asks for a later time if the backups begin after the given one', () => {
     assert.throws(() => chooseRestore(holed, { beforeMs: at(5) }), { hint: /^Give --before a later time/ });
+    assert.equal(choose(holed, { beforeMs: at(5) }), 'snapshot-too-late, --until 100');
+    assert.deepEqual([choose(holed, { beforeMs: at(15) }), choose(holed, { until: 100 })], ['100', '100']);
   });
 
   it('accepts the time of a snapshot as the screens round it, and no later one', () => {
