@@ -46,7 +46,7 @@ describe('growth with the number of keys', () => {
   before(() => (root = temporaryDirectory('raft-inspector-growth-')));
   after(() => fs.rmSync(root, { recursive: true, force: true }));
 
-  async function restore(count: number, value = 'value', cluster = makeCluster()) {
+  async function prepare(count: number, value = 'value', cluster = makeCluster()) {
     const world = new KeyWorld();
     for (let n = 0; n < count; n++) world.put(`/app/${n}`, value);
     world.snapshot();
@@ -55,11 +55,19 @@ describe('growth with the number of keys', () => {
     const choices = { overwrite: false, include: [], overrides: [], hasRecipient: false };
     const plan = await planPutBack({ rules: sources.rules, candidates, places: [] }, cluster.target, choices);
     const file = path.join(root, crypto.randomUUID());
-    await putBack(plan.keys, cluster.target, new PutBackJournal(file, cluster.target, null));
-    await markGone(plan.keys, cluster.target, sources.rules);
-    assert.equal(cluster.keys.size, count);
+    async function write(): Promise<void> {
+      await putBack(plan.keys, cluster.target, new PutBackJournal(file, cluster.target, null));
+      await markGone(plan.keys, cluster.target, sources.rules);
+    }
     const undo = () => undoPutBack(new PutBackJournal(file, cluster.target, null), cluster.target, true, null as any);
-    return { ...cluster, undo };
+    return { ...cluster, write, undo };
+  }
+
+  async function restore(count: number, value?: string, cluster = makeCluster()) {
+    const prepared = await prepare(count, value, cluster);
+    await prepared.write();
+    assert.equal(cluster.keys.size, count);
+    return prepared;
   }
 
   for (const count of [100, 1000])
@@ -89,6 +97,31 @@ describe('growth with the number of keys', () => {
     await assert.rejects(undo(), denied);
     kv.changeIf = () => (keys.delete('/app/2'), Promise.reject(denied));
     await assert.rejects(undo(), PartialError);
+  });
+
+  it('undoes only what a rejected batch has written, and leaves the keys that a colleague has restored since', async () => {
+    const cluster = makeCluster();
+    const { keys, kv, write, undo } = await prepare(4, 'value', cluster);
+    const { changeIf } = kv;
+    const denied = new RefusedError('not-authorized', 'denied', '');
+    kv.changeIf = (changes) => changeIf(changes.slice(0, 1)).then(() => Promise.reject(denied));
+    await assert.rejects(write(), denied);
+    kv.changeIf = changeIf;
+    await restore(4, 'value', cluster);
+    await undo();
+    assert.deepEqual([...keys.keys()], ['/app/1', '/app/2', '/app/3']);
+  });
+
+  it('undoes a batch that has taken effect only after its call has failed', async () => {
+    const { keys, kv, write, undo } = await prepare(4);
+    const { changeIf } = kv;
+    let delayed: any[] = [];
+    kv.changeIf = (changes) => ((delayed = changes), Promise.reject(new UnreachableError('no answer', '')));
+    await assert.rejects(write(), UnreachableError);
+    await (kv.changeIf = changeIf)(delayed);
+    assert.equal(keys.size, 4);
+    await undo();
+    assert.equal(keys.size, 0);
   });
 
   it('does not take the batches of an undo for the deletion of a folder', async () => {

@@ -300,6 +300,15 @@ describe('live: kv restore for Nomad', function () {
     assert.equal(await get('narrow', 'shop'), null);
   });
 
+  it("does not undo a colleague's restore with the journal of one that was denied", async () => {
+    await createToken('reader', 'namespace "shop" { variables { path "narrow" { capabilities = ["read"] } } }');
+    const words = ['--prefix', 'narrow', '--before', point, '--execute'];
+    const [, journal] = /--journal (\S+)/.exec(nomad.restore(words, 8, 'reader').next[0])!;
+    nomad.restore(words);
+    nomad.undo(journal!, ['--execute']);
+    assert.deepEqual(await get('narrow', 'shop'), OLD);
+  });
+
   it('says that a namespace is missing, with the command that creates it', async () => {
     const words = ['--namespace', 'dropped', '--before', point, '--execute'];
     const { actions, findings } = nomad.restore(words, 3);

@@ -36,7 +36,7 @@ export interface Intent {
 }
 
 export interface RecordedWrite extends Omit<Intent, 'digest'> {
-  /** Undefined if the write may have taken effect, and 0 if the cluster does not number its writes. */
+  /** Undefined if the write may have taken effect, and 0 if it has, under no known revision. */
   readonly revision: number | undefined;
   /** As in `StampedValue`. */
   readonly stamp?: string | undefined;

@@ -1,4 +1,5 @@
 import { type KeyRules, keyToBytes, toKey } from '../../disk/keys.ts';
+import { isTransient, unlessFailed } from '../../live/failures.ts';
 import type { ObjectAccess, ObjectPlace } from '../../live/objects.ts';
 import { type Finding, finding } from '../../model/finding.ts';
 import { counted, showList } from '../../model/measure-words.ts';
@@ -8,7 +9,7 @@ import { type Candidate, findDeletedEarlier, orderCandidates } from './candidate
 import type { Intent, PutBackJournal } from './journal.ts';
 import { CALL_MS, type CurrentKey, keyName, READS_AT_ONCE, type Target } from './target.ts';
 import { digestValue, type KeptValue, ValueStore } from '../../sites/paths/value-store.ts';
-import { RefusedError } from '../../errors.ts';
+import { InspectorError, RefusedError } from '../../errors.ts';
 import { sleep } from '../../system/wait.ts';
 
 const WAVE_PAUSE_MS = 2000;
@@ -273,7 +274,13 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
       flags: change.content?.flags,
       ...(target.objects && { expected: replaced?.value.read(), attachment: attachment?.read() }),
     }));
-    const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS });
+    const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS }).catch(async (error: unknown) => {
+      // A write without an answer may still take effect, so it stays in doubt.
+      const isRejected = error instanceof InspectorError && !isTransient(error);
+      const found = isRejected ? await unlessFailed(findWritten(batch, target)) : null;
+      if (found !== null) journal.end(found);
+      throw error;
+    });
     journal.end(
       revisions,
       batch.map(({ candidate }) => target.objects?.stampOf(keyName(candidate.change.key)) ?? null),
@@ -282,6 +289,18 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
     done += batch.length;
     target.progress?.(0, 0, `${done} of ${due.length} keys written`);
   }
+}
+
+/**
+ * What a rejected batch has written, in the journal's terms: null for a key that lacks the value, and 0 for one that has
+ * it. Otherwise the undo would take a later write of the same value by somebody else for one of this batch.
+ */
+async function findWritten(batch: readonly PlannedKey[], target: Target): Promise<(0 | null)[]> {
+  const candidates = batch.map(({ candidate }) => candidate);
+  const results: (0 | null)[] = [];
+  for await (const [{ change }, current] of readKeys(target, candidates, describeCandidate))
+    results.push(isPresent(change, current) ? 0 : null);
+  return results;
 }
 
 function toIntent({ candidate: { change }, replaced }: PlannedKey): Intent {
