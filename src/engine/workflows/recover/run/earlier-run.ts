@@ -23,7 +23,9 @@ export async function dropUnappliedRebuilds(runCase: RunCase, { hosts }: Survey)
   const { journal, dropped } = runCase;
   dropped.clear();
   runCase.isSwapped = false;
-  const isTakenBack = (): boolean => journal.sinceRebuild('taking-back').length > 0;
+  // A run that is killed before it takes the files back leaves them to the next start, which may serve.
+  const isTakenBack = (): boolean =>
+    journal.sinceRebuild('taking-back').length > 0 && journal.sinceRebuild('serving').length === 0;
   while (journal.rebuild !== null && (journal.rebuild.stage === 'decided' || isTakenBack())) {
     const { host: name, changeId } = journal.rebuild;
     const host = hosts.find((each) => each.name === name);

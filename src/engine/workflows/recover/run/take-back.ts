@@ -1,5 +1,6 @@
 // The real server is the first to read the recovered data of a source that stayed on its host. If it ends on that, the original
 // files go back, and the next command fetches and judges all of them.
+import { assessMember } from '../../../cluster/disks/verdict.ts';
 import { findWrites } from '../../../cluster/history.ts';
 import { CheckFailedError, InspectorError, RefusedError, UnreachableError } from '../../../errors.ts';
 import type { RecoveryPlan } from '../../../model/plan.ts';
@@ -62,6 +63,8 @@ async function mayHoldWrites({ runCase, options }: Steps, source: SurveyedHost, 
   const from = outcome.lastEntry.index + 1;
   const disk = await disksOf(runCase, options).readLog({ ...source, isRunning: false }, from);
   if (disk.reading === null || disk.reading.report.damage.some(({ tail }) => (tail?.index ?? 0) >= from)) return true;
+  // Damage hides where the log has ended.
+  if (assessMember(disk.evidence.report, disk.evidence.findings).end === null) return true;
   const isHousekeeping = await source.server.product.recovery.loadHousekeepingTest?.();
   return findWrites(disk, from, isHousekeeping ?? (() => false)) !== null;
 }
