@@ -112,6 +112,14 @@ describe('growth with the number of keys', () => {
     assert.deepEqual([...keys.keys()], ['/app/1', '/app/2', '/app/3']);
   });
 
+  it('lists a write of a rejected batch that the cluster has stored in other words', async () => {
+    const { keys, kv, write, undo } = await prepare(2);
+    const denied = new RefusedError('not-authorized', 'denied', '');
+    kv.changeIf = () => (keys.set('/app/0', { value: Buffer.from('VALUE'), revision: 1 }), Promise.reject(denied));
+    await assert.rejects(write(), denied);
+    assert.deepEqual((await undo()).keys, [{ key: '/app/0', action: 'changed' }]);
+  });
+
   it('undoes a batch that has taken effect only after its call has failed', async () => {
     const { keys, kv, write, undo } = await prepare(4);
     const { changeIf } = kv;

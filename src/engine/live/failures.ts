@@ -26,6 +26,20 @@ export function isTransient(error: unknown): boolean {
   return error instanceof UnreachableError || error instanceof OutcomeUnknownError;
 }
 
+/**
+ * Runs writes that are under way together, and whose failures go through `note`. If one of them may still take effect, its
+ * error is thrown, so that the rejection of another does not pass for the outcome of all.
+ */
+export function writeTogether<T>(work: (note: (error: unknown) => never) => Promise<T>): Promise<T> {
+  let unanswered: unknown;
+  return work((error) => {
+    if (isTransient(error) || (error instanceof CallError && error.outcome === 'unknown')) unanswered ??= error;
+    throw error;
+  }).catch((error: unknown) => {
+    throw unanswered ?? error;
+  });
+}
+
 /** Resolves to null if the call fails with an error of this class, and passes on every other error. */
 export function unlessRejected<T>(kind: abstract new (...args: never[]) => Error, call: Promise<T>): Promise<T | null> {
   return call.catch((error: unknown) => {

@@ -36,7 +36,7 @@ export interface Intent {
 }
 
 export interface RecordedWrite extends Omit<Intent, 'digest'> {
-  /** Undefined if the write may have taken effect, and 0 if it has, under no known revision. */
+  /** Undefined if the write got no answer, and 0 if its revision is not known. Only the value then shows whose it is. */
   readonly revision: number | undefined;
   /** As in `StampedValue`. */
   readonly stamp?: string | undefined;

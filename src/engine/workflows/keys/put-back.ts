@@ -292,14 +292,18 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
 }
 
 /**
- * What a rejected batch has written, in the journal's terms: null for a key that lacks the value, and 0 for one that has
- * it. Otherwise the undo would take a later write of the same value by somebody else for one of this batch.
+ * What a rejected batch may have written, in the journal's terms: null for a key that is still as the plan found it, and 0 for
+ * the others. Otherwise the undo would take a later write of the same value by somebody else for one of this batch.
  */
 async function findWritten(batch: readonly PlannedKey[], target: Target): Promise<(0 | null)[]> {
-  const candidates = batch.map(({ candidate }) => candidate);
   const results: (0 | null)[] = [];
-  for await (const [{ change }, current] of readKeys(target, candidates, describeCandidate))
-    results.push(isPresent(change, current) ? 0 : null);
+  for await (const [{ replaced }, { found }] of readKeys(target, batch, ({ candidate }) =>
+    describeCandidate(candidate),
+  )) {
+    const isSame =
+      found?.revision === replaced?.revision && (found === null || digestValue(found.value) === replaced?.value.digest);
+    results.push(isSame ? null : 0);
+  }
   return results;
 }
 

@@ -1,4 +1,5 @@
 import type { CallOptions } from '../../../live/cluster.ts';
+import { writeTogether } from '../../../live/failures.ts';
 import type { ConditionalChange } from '../../../model/kv.ts';
 import type { KvClient } from '../../../raft/client/kv-client.ts';
 import { settleAll } from '../../../system/parallel.ts';
@@ -18,14 +19,16 @@ export async function changeIf(kv: Keys, changes: readonly ConditionalChange[], 
   });
   await Promise.allSettled(sent);
   // Each delete is checked, also if another change has failed.
-  return settleAll(
-    changes.map(async ({ key }, at) => {
-      const made = await sent[at];
-      if (made?.checkedAt === undefined) return made?.revision ?? null;
-      let next = made.checkedAt + 1;
-      while (next < made.revision && ownEntries.has(next)) next++;
-      return next === made.revision ? next : putBackOvertaken(kv, key, { from: next, to: made.revision }, options);
-    }),
+  return writeTogether((note) =>
+    settleAll(
+      changes.map(async ({ key }, at) => {
+        const made = await sent[at]?.catch(note);
+        if (made?.checkedAt === undefined) return made?.revision ?? null;
+        let next = made.checkedAt + 1;
+        while (next < made.revision && ownEntries.has(next)) next++;
+        return next === made.revision ? next : putBackOvertaken(kv, key, { from: next, to: made.revision }, options);
+      }),
+    ),
   );
 }
 

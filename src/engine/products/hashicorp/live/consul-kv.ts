@@ -12,6 +12,7 @@ import type {
   KvWritten,
 } from '../../../model/kv.ts';
 import type { CallOptions, KvAccess } from '../../../live/cluster.ts';
+import { writeTogether } from '../../../live/failures.ts';
 import type { HttpAnswer, HttpRequest } from '../../../system/http.ts';
 import { settleAll } from '../../../system/parallel.ts';
 import { APIS, parseAnswer } from './api.ts';
@@ -151,7 +152,9 @@ export class ConsulKv implements KvAccess {
       return { key: target.Key, operations };
     });
     const rows = new Map<Step, Row>();
-    await settleAll(splitSteps(steps).map((part) => this.takeSteps('cas', part, null, timeoutMs, rows)));
+    await writeTogether((note) =>
+      settleAll(splitSteps(steps).map((part) => this.takeSteps('cas', part, null, timeoutMs, rows).catch(note))),
+    );
     return steps.map((step) => rows.get(step)?.modifyindex ?? null);
   }
 

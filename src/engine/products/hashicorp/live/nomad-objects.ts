@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { type ExactJsonObject, isJsonObject, parseExactJson, writeExactJson } from '../../../formats/json/exact.ts';
 import { CallWindow } from '../../../live/call-window.ts';
-import { KeysUnavailableError, unlessFailed } from '../../../live/failures.ts';
+import { KeysUnavailableError, unlessFailed, writeTogether } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
   FoundObject,
@@ -177,14 +177,14 @@ export class NomadObjects implements ObjectAccess {
   async changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
     const revisions = new Map<ObjectChange, number | null>();
     for (const kind of ['variable', 'job'])
-      await this.window.all(changes, async (change) => {
-        const name = parseName(toText(change.key));
-        if (name.kind !== kind) return;
-        revisions.set(
-          change,
-          await (kind === 'job' ? this.changeJob(name, change) : this.changeVariable(name, change)),
-        );
-      });
+      await writeTogether((note) =>
+        this.window.all(changes, async (change) => {
+          const name = parseName(toText(change.key));
+          if (name.kind !== kind) return;
+          const sent = kind === 'job' ? this.changeJob(name, change) : this.changeVariable(name, change);
+          revisions.set(change, await sent.catch(note));
+        }),
+      );
     return changes.map((change) => revisions.get(change) ?? null);
   }
 

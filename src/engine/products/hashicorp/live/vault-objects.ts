@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { RefusedError, UsageError } from '../../../errors.ts';
 import { CallWindow } from '../../../live/call-window.ts';
-import { isDenied, unlessFailed } from '../../../live/failures.ts';
+import { isDenied, unlessFailed, writeTogether } from '../../../live/failures.ts';
 import type {
   ClusterIdentity,
   FoundObject,
@@ -154,7 +154,9 @@ export class VaultObjects implements ObjectAccess {
   }
 
   changeIf(changes: readonly ObjectChange[]): Promise<(number | null)[]> {
-    return this.window.all(changes, (change) => pastQuota(() => this.change(change)));
+    return writeTogether((note) =>
+      this.window.all(changes, (change) => pastQuota(() => this.change(change)).catch(note)),
+    );
   }
 
   async review(changes: readonly PlannedObject[], purpose: 'restore' | 'undo'): Promise<Finding[]> {
