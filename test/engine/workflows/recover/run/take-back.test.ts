@@ -11,12 +11,14 @@ import { takeBackStart } from '../../../../../src/engine/workflows/recover/run/t
 import { listLeaves, zeroPages } from '../../../../helpers/bolt-damage.ts';
 import { copyMember } from '../../../../helpers/corpus.ts';
 import { dataOn } from '../../../../helpers/host-data.ts';
+import { HOST_SCRIPTS, onlyOnLinux } from '../../../../helpers/linux-only.ts';
 import { temporaryDirectory } from '../../../../helpers/temporary-directory.ts';
 
 /** The last page of the log holds the entries from this one on, among them writes of clients. */
 const LAST_PAGE = 1446;
 
 describe('taking a failed start back', () => {
+  onlyOnLinux(HOST_SCRIPTS);
   let root: string;
   let runCase: RunCase;
   beforeEach(() => {
