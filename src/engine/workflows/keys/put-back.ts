@@ -277,7 +277,7 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
     const revisions = await target.kv.changeIf(changes, { timeoutMs: CALL_MS }).catch(async (error: unknown) => {
       // A write without an answer may still take effect, so it stays in doubt.
       const isRejected = error instanceof InspectorError && !isTransient(error);
-      const found = isRejected ? await unlessFailed(findWritten(batch, target)) : null;
+      const found = isRejected ? await unlessFailed(findChanged(batch, target)) : null;
       if (found !== null) journal.end(found);
       throw error;
     });
@@ -295,7 +295,7 @@ async function writeKeys(due: readonly PlannedKey[], target: Target, journal: Pu
  * What a rejected batch may have written, in the journal's terms: null for a key that is still as the plan found it, and 0 for
  * the others. Otherwise the undo would take a later write of the same value by somebody else for one of this batch.
  */
-async function findWritten(batch: readonly PlannedKey[], target: Target): Promise<(0 | null)[]> {
+async function findChanged(batch: readonly PlannedKey[], target: Target): Promise<(0 | null)[]> {
   const results: (0 | null)[] = [];
   for await (const [{ replaced }, { found }] of readKeys(target, batch, ({ candidate }) =>
     describeCandidate(candidate),

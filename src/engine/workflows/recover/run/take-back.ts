@@ -63,7 +63,7 @@ async function mayHoldWrites({ runCase, options }: Steps, source: SurveyedHost, 
   const from = outcome.lastEntry.index + 1;
   const disk = await disksOf(runCase, options).readLog({ ...source, isRunning: false }, from);
   if (disk.reading === null || disk.reading.report.damage.some(({ tail }) => (tail?.index ?? 0) >= from)) return true;
-  // Damage hides where the log has ended.
+  // Damage may hide the end of the log, and with it any write.
   if (assessMember(disk.evidence.report, disk.evidence.findings).end === null) return true;
   const isHousekeeping = await source.server.product.recovery.loadHousekeepingTest?.();
   return findWrites(disk, from, isHousekeeping ?? (() => false)) !== null;
