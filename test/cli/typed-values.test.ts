@@ -36,6 +36,9 @@ describe('a list with spaces beside its commas', () => {
   for (const [id, typed, expected = typed] of [
     ['member:add', '--host a ,b , c d', '--host a --host b --host c d'],
     ['member:add', '--host=a, b d', '--host=a --host=b d'],
+    ['snapshot:restore', '--replay a,b.snap, c ,d,e f', '--replay a,b.snap --replay c --replay d,e f'],
+    ['kv:restore', '--job a,b, c', '--job a,b --job c'],
+    ['kv:restore', '--job a, , c, --json', '--job a --job  --job c --job  --json'],
     ['recover:pick', 'a, b --dead c, d', 'a b --dead c,d'],
     ['lab:partition', '--groups a, b/c', '--groups a,b/c'],
     ['doctor', '--host a, --execute'],
@@ -136,6 +139,19 @@ describe('a time', () => {
           message.test(error.message) && parseTime(/\d{4}-[\w:+-]+/.exec(error.hint)?.[0] ?? '') === meant,
       );
     });
+
+  it('is refused if a word after its zone would change it, with and without quotes', () => {
+    for (const text of [
+      '2026-03-14 10:30 +01:00 PM',
+      '2026-03-14 10:30 +01:00 pm',
+      '2026-03-14 10:30 UTC +02:00',
+      '2026-03-14 10:30 GMT -0200',
+      '2026-03-14T10:30Z +02:00',
+    ]) {
+      assert.deepEqual(tidy('snapshot:restore', `--before ${text} old`), ['--before', text, 'old']);
+      assert.throws(() => parseTime(text), /zone/, text);
+    }
+  });
 
   it('has to exist', () => {
     for (const text of [

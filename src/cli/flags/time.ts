@@ -16,6 +16,7 @@ const UNITS: readonly (readonly [RegExp, string])[] = [
   [/weeks?/g, 'w'],
 ];
 const DISTANCE = /^(\d.*?)\s+ago$/i;
+const HALF_OF_DAY = /^[ap]m$/i;
 const EXAMPLES = "Write the date, the time and the zone, such as 2026-03-14T09:30:00Z, or a distance: '90min ago'";
 
 /** Its value is always absolute, so every command that repeats it means the same moment. */
@@ -67,6 +68,8 @@ export function parseTime(text: string): number {
 }
 
 function chooseOffset(text: string, { local, offset, zoneName }: WrittenTime): string {
+  if (HALF_OF_DAY.test(zoneName ?? ''))
+    throw new UsageError(`"${text}" has ${zoneName} in the place of a zone`, EXAMPLES);
   const named = zoneName === undefined ? [] : offsetsOf(zoneName);
   const [only, other] = named;
   if (offset !== undefined && (only === undefined || named.includes(offset))) return offset;
@@ -101,12 +104,13 @@ const MOST_WORDS = 7;
  */
 export function countTimeWords(words: readonly string[]): number {
   const flag = words.findIndex((word) => /^-\D/.test(word));
-  for (let count = Math.min(MOST_WORDS, flag === -1 ? words.length : flag); count > 1; count -= 1) {
+  for (let count = Math.min(MOST_WORDS, flag === -1 ? words.length : flag); count > 0; count -= 1) {
     const text = words.slice(0, count).join(' ');
     const zoneName = readWrittenTime(text)?.zoneName ?? '';
     // A short word after a time may be the name of a file.
-    const endsInArgument = /[a-z]/.test(zoneName) && offsetsOf(zoneName).length === 0;
-    if (isTime(text) && !endsInArgument) return count;
+    const endsInArgument = /[a-z]/.test(zoneName) && offsetsOf(zoneName).length === 0 && !HALF_OF_DAY.test(zoneName);
+    // An offset that is left over, as in `UTC +02:00`, has to be refused with the time, which means another without it.
+    if (isTime(text) && !endsInArgument) return /^[+-]\d/.test(words[count] ?? '') ? count + 1 : count;
   }
   return 1;
 }

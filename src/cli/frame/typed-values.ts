@@ -52,9 +52,10 @@ export function readValues(
   const isList = isOneList || (multiple && !/<command>|<text>/.test(String(helpValue)));
   const mayBeKey = 'key' in command.args && words[0]?.endsWith(',') === false;
   const count = isList && !mayBeKey ? countListWords(words) : 1;
-  const joined = words.slice(0, count).join('');
-  // The empty value that an unset variable leaves at the end stays, so that a flag can refuse it.
-  const values = count === 1 || isOneList ? [joined] : joined.split(',');
+  const taken = words.slice(0, count);
+  // Only a comma at the edge of a word separates here, because a path may contain one. No word can contain a zero byte.
+  // The empty value that an unset variable leaves stays, so that a flag can refuse it.
+  const values = count === 1 || isOneList ? [taken.join('')] : taken.join('\0').split(/\0?,\0|\0,|,$/);
   return { values: values.map((value) => value.replaceAll(/[^,\s]+/g, (each) => spell(each, options))), count };
 }
 
