@@ -114,7 +114,8 @@ async function main(): Promise<number> {
   const tests = [...done.values()].flatMap((result) => result.tests);
   const isIncomplete = tests.some((test) => test.lacksProgram);
   console.log(`\nThis run took ${((Date.now() - startedAtMs) / 60_000).toFixed(1)} min.`);
-  if (isIncomplete) console.log('Programs are missing. Install them as .ci/run does, and repeat this command.');
+  if (isIncomplete)
+    console.log('Programs are missing. Install them as under "Releasing" in CONTRIBUTING.md, and repeat this command.');
   console.log(renderOutcome(tests));
   return hasFailed(tests) || isIncomplete ? 1 : 0;
 }
