@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import path from 'node:path';
+import { ROOT } from '../helpers/cli.ts';
 import { LAPTOP, useBed } from './bed/bed.ts';
 import { recover } from './recover-product.ts';
 
@@ -38,5 +40,32 @@ describe('servers of Vault that are set to raft-wal', function () {
       [['wal'], ['wal'], ['wal']],
     );
     assert.deepEqual(await bed.installer.readAll(bed, 1), { saved: 'in time' });
+  });
+
+  it('get the settings and the user of the right server where a host has several', async () => {
+    const bed = theBed();
+    const parent = path.dirname(bed.installer.dataDir);
+    await bed.root(
+      1,
+      `mkdir -p /etc/nomad.d
+      echo 'server { enabled = true data_dir = "${parent}/nomad" raft_logstore { backend = "wal" } }' >/etc/nomad.d/nomad.hcl
+      printf '[Service]\\nUser=nobody\\nExecStart=/usr/bin/nomad agent -config /etc/nomad.d\\n' >/etc/systemd/system/nomad.service
+      echo 'storage "raft" { path = "/srv/second" raft_wal = true }' >/etc/second.hcl
+      printf '[Service]\\nUser=nobody\\nExecStart=/usr/bin/vault server -config /etc/second.hcl\\n' >/etc/systemd/system/second.service
+      systemctl daemon-reload`,
+    );
+    fs.copyFileSync(path.join(ROOT, 'fixtures/snapshots/nomad-dispatched.snap'), bed.laptopPath('nomad.snap'));
+    const member = ['--id', 'abcdef00-0000-4000-8000-000000000001', '--address', `${bed.address(1)}:8201`];
+    for (const [snapshot, directory, user] of [
+      ['nomad.snap', `${parent}/nomad`, 'nobody'],
+      ['nomad.snap', `${parent}/nomad-new`, 'nobody'],
+      ['night.snap', `${parent}/vault-new`, 'vault'],
+      ['night.snap', '/srv/second', 'nobody'],
+    ] as const) {
+      const into = ['--into', `${bed.name(1)}:${directory}`];
+      const restored = await bed.cli(['snapshot', 'restore', snapshot, ...into, ...member, '--execute']);
+      assert.equal(restored.code, 0, restored.stdout + restored.stderr);
+      assert.equal((await bed.root(1, `stat -c %U ${directory}/raft/wal`)).trim(), user, directory);
+    }
   });
 });

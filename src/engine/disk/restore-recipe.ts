@@ -44,7 +44,9 @@ export interface RestoreRequest {
   readonly newLogin?: { readonly name: string; readonly password: string } | undefined;
   /** The server that will run on the result, if it was found on a host. */
   readonly server?: TargetServer | undefined;
-  /** Without `server`, the settings of the server that a copy stands for. They choose only the format of its files. */
+  /** Without `server`, the settings of the servers whose data directory is beside `into`, by their product. */
+  readonly besideSettings?: ReadonlyMap<string, TargetServer['settings']> | undefined;
+  /** Without either, the settings of the server that a copy stands for. They choose only the format of its files. */
   readonly storeSettings?: TargetServer['settings'] | undefined;
   readonly overrides: readonly string[];
   readonly now: Date;

@@ -51,7 +51,7 @@ export async function findServer(host: Host, hints: ServerHints): Promise<HostSe
   // An operator who names the settings and both commands has taken the server out of the installer's hands.
   const isOwnWay = [hints.from, hints.serviceStop, hints.serviceStart].every((hint) => hint !== undefined);
   const installed = isOwnWay ? null : await findInstalled(survey);
-  const found = await resultOrError(survey.files.resolve(() => chooseSource(host, survey)));
+  const found = await resultOrError(survey.files.resolve(() => chooseSource(host, survey, hints)));
   if (found instanceof HostError) throw found;
   if (installed !== null && isMeant(host, installed, found, survey)) return ownedServer(host, installed);
   if (found instanceof BrokenServerError)
@@ -165,10 +165,12 @@ interface ChosenSource {
   readonly doubts: readonly string[];
 }
 
-async function chooseSource(host: Host, survey: Survey): Promise<ChosenSource> {
+async function chooseSource(host: Host, survey: Survey, { dataDir }: ServerHints): Promise<ChosenSource> {
   const candidates = await findCandidates(survey);
+  const users = candidates.found.filter(({ facts }) => path.resolve(facts.dataDir) === dataDir);
+  const choice = users.length > 0 ? { found: users, broken: [] } : candidates;
   const best =
-    survey.from === null ? chooseServer(host, survey, candidates) : await chooseNamed(survey.from, survey, candidates);
+    survey.from === null ? chooseServer(host, survey, choice) : await chooseNamed(survey.from, survey, choice);
   const chosen = await preferFile(preferProcess(best, candidates), survey, candidates);
   const running = findRunning(chosen, candidates);
   const others = candidates.found.filter((other) => other === running || isSameServer(other, chosen));

@@ -18,6 +18,8 @@ export interface ServerHints {
   readonly serviceStop?: string | undefined;
   readonly serviceStart?: string | undefined;
   readonly kind?: ClusterKind | undefined;
+  /** A server with this data directory is taken before any other on its host. */
+  readonly dataDir?: string | undefined;
   /**
    * For a command that only looks. It gets a server whose data directory is not known, which can then only be asked.
    * With `settings` it also gets one whose settings cannot be read.

@@ -98,6 +98,18 @@ describe('a restore for a server on raft-wal', () => {
       assert.deepEqual([wal.start.includes(WAL), bolt.start.includes(WAL)], [true, false]);
     });
 
+  it("has the layout of Nomad's own data_dir at and beside that directory, but not in a copy", async () => {
+    const settings = settingsOf(`server { data_dir = "/data" ${WAL} }`);
+    const findLog = async (given: Partial<RestoreRequest>) => {
+      const { into } = await restore('nomad', given);
+      return fs.readdirSync(into, { recursive: true }).filter((name) => /raft\/(wal|raft\.db)$/.test(String(name)));
+    };
+    assert.deepEqual(await findLog({ server: { host: 'n1', settings } }), ['raft/wal']);
+    assert.deepEqual(await findLog({ besideSettings: new Map([['nomad', settings]]) }), ['raft/wal']);
+    assert.deepEqual(await findLog({ besideSettings: new Map([['consul', settings]]) }), ['server/raft/raft.db']);
+    assert.deepEqual(await findLog({ storeSettings: settings }), ['server/raft/wal']);
+  });
+
   it('says what to do for Nomad if the settings are not known', async () => {
     const warns = async (given: Partial<RestoreRequest>) =>
       (await restore('nomad', given, false)).notes.some((note) => note.includes(WAL));

@@ -88,7 +88,8 @@ export function hashicorpRecipe(
   if (snapshot.parts.length === 0 && product !== 'consul')
     throw badSnapshotError(snapshot, `holds a state that is not in the format of ${PROGRAM_NAMES[product]}`);
   const server = restoredServer(product, request);
-  const settings = request.server?.settings ?? request.storeSettings;
+  const ofServer = request.server?.settings ?? request.besideSettings?.get(product);
+  const settings = ofServer ?? request.storeSettings;
   const job: Job = {
     snapshot,
     server,
@@ -97,7 +98,7 @@ export function hashicorpRecipe(
     store: chooseLogStore(product, settings),
     now: request.now,
     // A data_dir in Nomad's server block names that directory itself.
-    below: product === 'nomad' && request.server?.settings.has('server.data-dir') !== true ? 'server' : '',
+    below: product === 'nomad' && ofServer?.has('server.data-dir') !== true ? 'server' : '',
     readState: (write) => readState(from, write, request.progress),
     stateCopy: request.stateCopy,
   };
