@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import { parseArgs } from 'node:util';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { ROOT } from '../helpers/cli.ts';
 import { pause } from '../helpers/pause.ts';
 import { METRICS, readCompleteMs, readLedger, startClient, type Writing } from '../hosts/backup-helpers.ts';
@@ -37,7 +37,7 @@ const bed = await startBed({
   spares: 1,
   customize: (disk, n) => (n === CLIENT ? installTool(disk, ROOT) : undefined),
 });
-const recipient = await identityToRecipient(await generateIdentity());
+const recipient = await identityToRecipient(await generateX25519Identity());
 
 function quantile(values: readonly number[], share: number): number {
   return values.toSorted((a, b) => a - b)[Math.floor(share * values.length)] ?? Number.NaN;

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { freePorts } from '../../src/engine/system/free-ports.ts';
 import { S3Store } from '../../src/engine/workflows/repository/s3/store.ts';
 import { RunningCli } from '../helpers/cli-process.ts';
@@ -27,7 +27,7 @@ const at = (name: string): string => path.join(place, name);
 const minio = await Minio.start({ MINIO_SCANNER_SPEED: 'slowest' }, at('minio'));
 const trio = await EtcdTrio.start('3.5', [], ['n1']);
 Object.assign(process.env, minio.env, { ETCD_BINARY: ETCD });
-const identity = await generateIdentity();
+const identity = await generateX25519Identity();
 fs.writeFileSync(at('key'), identity);
 
 const median = (numbers: readonly number[]): number => numbers.toSorted((a, b) => a - b)[numbers.length >> 1]!;

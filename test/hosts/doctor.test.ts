@@ -1,6 +1,6 @@
 // The other forms of `doctor`, on two faults that troubles-*.test.ts leaves to this file.
 import assert from 'node:assert/strict';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { installTool } from './bed/system.ts';
 import { BREAKAGES } from './troubles/breakages.ts';
 import { breakAndRepair, useHealingBed } from './troubles/follow-doctor.ts';
@@ -29,7 +29,7 @@ describe('doctor on etcd hosts', function () {
 
   it('prints a recovery that has the repository, and asks for its key', async () => {
     const hosts = bed().hostFlags();
-    const recipient = await identityToRecipient(await generateIdentity());
+    const recipient = await identityToRecipient(await generateX25519Identity());
     const saved = await bed().cli(['snapshot', 'save', ...hosts, '--repo', 'backups', '--recipient', recipient]);
     assert.equal(saved.code, 0, saved.stderr);
     await Promise.all([1, 2].map((n) => bed().wipe(n)));

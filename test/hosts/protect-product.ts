@@ -1,7 +1,7 @@
 // One `snapshot follow` on the laptop goes through every fault in turn, while a client writes.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { issueClient } from '../../src/engine/raft/adapters/certificates.ts';
 import { pause } from '../helpers/pause.ts';
 import { METRICS, readCompleteMs, readEvents, readLedger, startClient } from './backup-helpers.ts';
@@ -103,7 +103,7 @@ export function describeProtection(product: Product): void {
 
     before(async () => {
       bed = theBed();
-      const identity = await generateIdentity();
+      const identity = await generateX25519Identity();
       recipient = await identityToRecipient(identity);
       fs.writeFileSync(bed.laptopPath('key.txt'), identity);
       fs.writeFileSync(bed.laptopPath('root.token'), bed.secret('token'));

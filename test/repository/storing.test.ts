@@ -1,7 +1,7 @@
 // What is checked before a backup is stored, and what doctor says about it, on a repository in memory.
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { checkStatus } from '../../src/engine/model/doctor-check.ts';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { KnownPlace } from '../../src/engine/workflows/repository/known-place.ts';
@@ -27,7 +27,7 @@ describe('storing backups', () => {
     const check = checks.find((each) => each.name === name)!;
     return `${checkStatus(check)}: ${check.detail}`;
   }
-  before(async () => (key = await identityToRecipient(await generateIdentity())));
+  before(async () => (key = await identityToRecipient(await generateX25519Identity())));
 
   describe('in the clear', () => {
     beforeEach(() => open('bucket'));

@@ -46,8 +46,8 @@ describe('the evidence of restores', function () {
 
   it('records drills that pass, fail and are killed', async () => {
     bed = theBed();
-    const { generateIdentity, identityToRecipient } = await import('age-encryption');
-    const [identity, other] = [await generateIdentity(), await generateIdentity()];
+    const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
+    const [identity, other] = [await generateX25519Identity(), await generateX25519Identity()];
     const script = `#!/bin/sh\netcdctl get secret | grep -q ${VALUE}`;
     const setUp = 'echo "$1" >key.txt; echo "$2" >other.txt; echo "$3" >application-works.sh; chmod +x *.sh';
     await bed.client(['sh', '-c', setUp, 'sh', identity, other, script]);

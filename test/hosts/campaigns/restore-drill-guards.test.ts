@@ -65,8 +65,8 @@ describe('the guards of drill run restore', function () {
 
   before(async () => {
     bed = theBed();
-    const { generateIdentity, identityToRecipient } = await import('age-encryption');
-    const identity = await generateIdentity();
+    const { generateX25519Identity, identityToRecipient } = await import('age-encryption');
+    const identity = await generateX25519Identity();
     await bed.client(['sh', '-c', 'echo "$1" >key.txt', 'sh', identity]);
     keys = { ...(await writeKeys(bed, 'kept', 1)), secret: MARKER };
     await bed.put('secret', MARKER);

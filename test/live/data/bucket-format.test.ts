@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { readCatalog } from '../../../src/engine/workflows/repository/catalog.ts';
 import { readDamage } from '../../../src/engine/workflows/repository/damage.ts';
 import { S3Store } from '../../../src/engine/workflows/repository/s3/store.ts';
@@ -64,7 +64,7 @@ describe('live: a repository in a bucket with versioning', function () {
   }
 
   it('joins encrypted segments, removes them, and restores all that it has shipped', async () => {
-    const [identity, key] = [await generateIdentity(), path.join(cluster.root, 'key')];
+    const [identity, key] = [await generateX25519Identity(), path.join(cluster.root, 'key')];
     fs.writeFileSync(key, identity);
     const shipper = follow('--recipient', await identityToRecipient(identity));
     await shipper.event('snapshot');

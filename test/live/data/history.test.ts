@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { BIN, ensureBuilt, runCli, runJson } from '../../helpers/cli.ts';
@@ -79,7 +79,7 @@ describe('live: the history of a repository of etcd', function () {
     until(name, async () => holds(await readMetric(name).catch(() => Number.NaN)), 90_000);
 
   async function makeKey(name: string): Promise<string[]> {
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     fs.writeFileSync(at(name), identity);
     return ['--recipient', await identityToRecipient(identity)];
   }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
 import { DirectoryStore } from '../../../src/engine/workflows/repository/directory-store.ts';
@@ -212,7 +212,9 @@ describe('live: a backup repository of etcd loses nothing silently', function ()
     await shipper.interrupt();
     const [history = ''] = fs.readdirSync(at('repo/log'));
     await write(5);
-    await follow({ words: ['--recipient', await identityToRecipient(await generateIdentity())] }).event('snapshot');
+    await follow({ words: ['--recipient', await identityToRecipient(await generateX25519Identity())] }).event(
+      'snapshot',
+    );
     const objects = new DirectoryStore(at('repo'));
     await until('the next lease', async () => (await readLease(objects))!.shipped!.history !== history);
     assert.equal(await countRestored('--before', before), 5);

@@ -151,7 +151,7 @@ export class BackedUpServer {
     const unseal = `#!/bin/sh\nexec '${binary}' operator unseal ${servers['unsealKey']}\n`;
     fs.writeFileSync(this.at('unseal.sh'), unseal, { mode: 0o700 });
     const age = await import('age-encryption');
-    const identity = await age.generateIdentity();
+    const identity = await age.generateX25519Identity();
     fs.writeFileSync(this.at('key.txt'), identity);
     this.recipient = await age.identityToRecipient(identity);
     const flags = ['--repo', this.at('repo'), '--interval', '200ms', '--timeout', '15m'];

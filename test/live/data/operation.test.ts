@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
 import { ensureBuilt } from '../../helpers/cli.ts';
@@ -190,7 +190,7 @@ describe('live: a backup in operation', function () {
 
   it('stores snapshots through an endpoint, says what it lacks, and keeps its schedule over a restart', async function () {
     const { words } = await startEtcd(this);
-    const recipient = await identityToRecipient(await generateIdentity());
+    const recipient = await identityToRecipient(await generateX25519Identity());
     const all = [...words, '--recipient', recipient, '--rehearse-every', '7d', '--binary', './missing', '--keep', '3'];
     const first = follow(...all);
     for (const line of [

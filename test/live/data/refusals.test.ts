@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { ensureBuilt } from '../../helpers/cli.ts';
 import { etcdBinariesMissing } from '../../helpers/etcd-binaries.ts';
 import { EtcdTrio } from '../../helpers/etcd-trio.ts';
@@ -67,7 +67,7 @@ describe('live: backups that would be wrong by default, and the commands that go
   it('begins a bucket only with a decision, and a plain shipper follows it into encryption', async () => {
     const minio = await Minio.start();
     cleanups.push(() => minio.end());
-    const key = await identityToRecipient(await generateIdentity());
+    const key = await identityToRecipient(await generateX25519Identity());
     [repo, env] = ['s3://backups/first', minio.env];
     save(2, '--recipient', '');
     save(2, '--recipient=');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { KvClient } from '../../../src/engine/raft/client/kv-client.ts';
 import { RaftClient } from '../../../src/engine/raft/client/raft-client.ts';
 import { BIN, ensureBuilt } from '../../helpers/cli.ts';
@@ -215,7 +215,7 @@ describe('live: keys from a repository of etcd', function () {
     await start('3.5');
     const minio = await Minio.start();
     try {
-      const [{ env }, repo, identity] = [minio, 's3://backups/etcd', await generateIdentity()];
+      const [{ env }, repo, identity] = [minio, 's3://backups/etcd', await generateX25519Identity()];
       fs.writeFileSync(at('key.txt'), identity);
       await follow(repo, { env, words: ['--recipient', await identityToRecipient(identity)] });
       await writeAndDelete('app/a');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { freePorts } from '../../../src/engine/system/free-ports.ts';
 import { chance } from '../../crash/recorded.ts';
 import { RunningCli } from '../../helpers/cli-process.ts';
@@ -188,9 +188,9 @@ describe('live: a backup repository of etcd', function () {
 
   it('encrypts so that age opens the files, and outlasts an outage of S3', async function () {
     skipWithout(this, minioMissing() ?? programMissing('age', '--version'));
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     fs.writeFileSync(at('key.txt'), `# the key\n${identity}\n`);
-    fs.writeFileSync(at('wrong.txt'), await generateIdentity());
+    fs.writeFileSync(at('wrong.txt'), await generateX25519Identity());
     const words = ['--recipient', await identityToRecipient(identity)];
     tool(['snapshot', 'save', '--repo', at('repo'), ...words, ...store.words]);
     for (const file of listFiles(at('repo'))) assert.equal(fs.readFileSync(file).includes('secret-'), false);

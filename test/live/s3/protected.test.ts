@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { AwsClient } from 'aws4fetch';
 import { EXIT } from '../../../src/engine/errors.ts';
 import { startEtcd } from '../../../src/engine/products/etcd/server.ts';
@@ -111,7 +111,7 @@ describe('live: etcd in a protected bucket', function () {
 
   /** Ships until segments were joined, of which the shipper could remove none, and across a restart. */
   async function protect(env: Keys): Promise<void> {
-    const identity = await generateIdentity();
+    const identity = await generateX25519Identity();
     fs.writeFileSync(at('key.txt'), identity);
     const flags = ['--interval', '50ms', '--snapshot-every', '10s', '--timeout', '5m', '--verbose', '--json'];
     const words = ['snapshot', 'follow', cluster.directories[0]!, ...REPO, ...flags, ...cluster.words];

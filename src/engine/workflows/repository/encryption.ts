@@ -1,15 +1,19 @@
+import { webcrypto } from 'node:crypto';
 import { ReadableStream } from 'node:stream/web';
 import { RefusedError, UsageError } from '../../errors.ts';
 import { readTextFile } from '../../system/text-file.ts';
 import type { Chunks } from './object-store.ts';
 
 const MAX_IDENTITY_BYTES = 64 << 10;
+const POST_QUANTUM_RECIPIENT = /^age1(tag)?pq1/;
+/** What precedes the 32 bytes of an X25519 key in PKCS #8. */
+const X25519_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
 
 export type Transform = (content: Chunks) => Promise<Chunks>;
 
 export const UNCHANGED: Transform = async (content) => content;
 
-/** @throws {UsageError} If a recipient is not a public key of age. It is not repeated, since it may be a private one. */
+/** @throws {UsageError} If age cannot encrypt to the recipients. They are not repeated, since one may be a private key. */
 export async function encryptTo(recipients: readonly string[]): Promise<Transform> {
   if (recipients.length === 0) return UNCHANGED;
   const encrypter = new (await import('age-encryption')).Encrypter();
@@ -21,7 +25,19 @@ export async function encryptTo(recipients: readonly string[]): Promise<Transfor
       'Give the key that age-keygen prints, which begins with age1',
     );
   }
+  if (new Set(recipients.map((recipient) => POST_QUANTUM_RECIPIENT.test(recipient))).size > 1)
+    throw new UsageError(
+      'the recipients mix post-quantum keys with others, which age refuses',
+      'Give --recipient either only keys that begin with age1pq1, or only others',
+    );
   return (content) => encrypter.encrypt(ReadableStream.from(content));
+}
+
+/** age imports a key in text again for every file, which is half of the time that a segment takes. */
+async function importIdentity(identity: string): Promise<webcrypto.CryptoKey | string> {
+  if (!identity.startsWith('AGE-SECRET-KEY-1')) return identity;
+  const { bytes } = (await import('@scure/base')).bech32.decodeToBytes(identity);
+  return webcrypto.subtle.importKey('pkcs8', Buffer.concat([X25519_PREFIX, bytes]), 'X25519', false, ['deriveBits']);
 }
 
 /**
@@ -44,7 +60,7 @@ export async function decryptWith(
   const decrypter = new (await import('age-encryption')).Decrypter();
   const identities = readTextFile(identityFile, MAX_IDENTITY_BYTES).match(/AGE-SECRET-KEY-[A-Z0-9-]+/g) ?? [];
   try {
-    for (const identity of identities) decrypter.addIdentity(identity);
+    for (const identity of identities) decrypter.addIdentity(await importIdentity(identity));
   } catch {
     throw wrongKey(`the key in ${identityFile} is damaged`);
   }

@@ -124,7 +124,8 @@ async function openOwnRepository(stage: DrillStage): Promise<DrillRepository> {
 /** Writes a new private key into the scratch directory, and returns its public key. */
 async function createKey({ options }: DrillStage): Promise<string> {
   const age = await import('age-encryption');
-  const identity = await age.generateIdentity();
+  // The same kind of key as `age-keygen` makes.
+  const identity = await age.generateX25519Identity();
   fs.writeFileSync(path.join(options.scratch, KEY_FILE), `${identity}\n`, { mode: 0o600 });
   return age.identityToRecipient(identity);
 }
