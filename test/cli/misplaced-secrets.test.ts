@@ -57,6 +57,18 @@ describe('secrets in the wrong place, or with the wrong characters', () => {
       });
   });
 
+  for (const prefix of ['AGE-SECRET-KEY-1', 'AGE-SECRET-KEY-PQ-1', 'AGE-PLUGIN-YUBIKEY-1', 'age-secret-key-1'])
+    it(`does not repeat a key of age in place of its file: ${prefix}`, () => {
+      const body = prefix.startsWith('AGE') ? 'Q'.repeat(58) : 'q'.repeat(58);
+      const log = wrote('run.log', '');
+      const flags = ['--repo', 'none', '--identity', prefix + body, '--json', '--verbose', '--log-file', log];
+      const { stdout, stderr } = runCli(['snapshot', 'verify', ...flags], { cwd, members: 'own' });
+      assert.match(fs.readFileSync(log, 'utf8'), /"--identity","<hidden>"/);
+      assert.doesNotMatch(stdout + stderr + fs.readFileSync(log, 'utf8'), new RegExp(body));
+      assert.throws(() => readPem(prefix + body), /^UnreadableError: <hidden>: no such file/);
+      assert.throws(() => readPem('age-secret-key-1.txt'), /age-secret-key-1\.txt: no such file/);
+    });
+
   it('names an invisible character in a token', () => {
     const token = `${MARK}\u200b`;
     const file = wrote('token', token);

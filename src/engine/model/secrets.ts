@@ -46,7 +46,9 @@ export function hideSecrets(text: string): string {
 
 /** The forms of keys and tokens that no name of a file has. */
 const SECRET_FORMS: readonly RegExp[] = [
-  /-----BEGIN |PRIVATE KEY-----|AGE-SECRET-KEY-1/,
+  /-----BEGIN |PRIVATE KEY-----/,
+  // The private keys of age and of its plugins.
+  /AGE-(?:SECRET-KEY|PLUGIN)-[A-Z\d-]{0,32}1|age-secret-key-(?:pq-)?1[a-z\d]{20}/,
   // A token of Vault, and a JSON web token.
   /^\s*(?:Bearer +)?(?:hv[sbr]\.[\w-]{20,}|[sb]\.[A-Za-z\d]{24,}(?:\.\w{5,6})?|eyJ[\w-]+\.[\w-]+\.[\w-]*)\s*$/,
   // Base64: a PEM file as a kubeconfig holds it, or anything with padding.
