@@ -1,15 +1,17 @@
 // Proves a restore in a process of its own, which can take hours and much memory without holding up the shipping.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import fs from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { InspectorError, RefusedError } from '../../../errors.ts';
+import { InspectorError, RefusedError, UsageError } from '../../../errors.ts';
 import { tether } from '../../../sites/tether.ts';
 import { resultOrError } from '../../../live/failures.ts';
 import { findIsolationObstacle } from '../../../live/servers/isolation.ts';
 import { tryParseJson } from '../../../model/is-record.ts';
 import { checkCommand } from '../../../operations/steps/check-command.ts';
 import type { Product } from '../../../products/product.ts';
+import { orElse } from '../../../system/or-else.ts';
 import { ATTEMPT_LIMIT_MS, type Ending, newAttempt, withEnding } from '../attempts/attempt.ts';
 import { findAttempt, writeAttempt } from '../attempts/objects.ts';
 import { toEnding } from '../attempts/recorder.ts';
@@ -87,6 +89,8 @@ export async function findLacks(
 }
 
 async function tryKey(identity: string | undefined, recipients: readonly string[]): Promise<void> {
+  if (identity !== undefined && recipients.length > 0 && orElse(() => fs.statSync(identity).isFIFO(), false))
+    throw new UsageError('--identity is a pipe, which cannot be read for each rehearsal', 'Name a file with the key');
   const sealed = await transformBytes(await encryptTo(recipients), Buffer.of(0));
   await transformBytes(await decryptWith(identity, recipients), sealed);
 }
