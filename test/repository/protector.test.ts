@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { generateHybridIdentity, generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { readCatalog } from '../../src/engine/workflows/repository/catalog.ts';
 import { Lease } from '../../src/engine/workflows/repository/lease.ts';
 import { PinnedStore } from '../../src/engine/workflows/repository/pinned-store.ts';
@@ -85,6 +86,19 @@ describe('the tasks beside a shipper, on a stand-in for the cluster', () => {
       store = new MemoryStore('bucket');
       assert.match(await start(makeCluster('own'), mode, { isStandby: true }).ended, /unencrypted-bucket/);
       assert.deepEqual([...store.objects.keys()], []);
+    });
+
+  for (const mode of ['ships', 'snapshots'] as const)
+    it(`ends at its start if age refuses the keys that the repository names: ${mode}`, async () => {
+      const identities = [await generateX25519Identity(), await generateHybridIdentity()];
+      const recipients = await Promise.all(identities.map(identityToRecipient));
+      const options = { recipients: recipients.slice(0, 1), overrides: [] };
+      const { record } = await saveToRepository(store, makeCluster('own'), options);
+      const name = record.object.replace(/\.snap\.age$/, '.json');
+      await writeJson(store, name, { ...JSON.parse(String(store.objects.get(name))), recipients });
+      await new Lease(store, 1000).write(null);
+      const { ended } = start(makeCluster('own'), mode, { isStandby: true });
+      assert.match(await Promise.race([ended, pause(5000).then(() => 'it runs')]), /mix post-quantum keys/);
     });
 
   it('takes the shorter period only where it has no log', async () => {

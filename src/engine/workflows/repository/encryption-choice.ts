@@ -16,10 +16,11 @@ export function isSealed(product: string | undefined): boolean {
 
 /**
  * Checks the flags of a command before it stores anything.
+ * @returns Whether it will use the keys that the repository names.
  * @throws {RefusedError} `unencrypted-bucket`, `repository-encrypted`. @throws {UsageError} If the keys are lost.
  */
 export async function checkEncryptionChoice(store: ObjectStore, product: string, choice: EncryptionChoice) {
-  if (choice !== undefined && choice.length > 0) return;
+  if (choice !== undefined && choice.length > 0) return false;
   const held = await findHeld(store);
   if (choice !== undefined && (held === 'encrypted' || held === 'encrypted log'))
     throw new RefusedError(
@@ -34,6 +35,7 @@ export async function checkEncryptionChoice(store: ObjectStore, product: string,
       `${store.location} is a new repository, and whoever can read the bucket could read every secret in its backups`,
       'Make a key with age-keygen -o key.txt, and give its public part with --recipient. No restore works without that file, so keep a copy elsewhere. To store the backups as they are, add --no-encryption',
     );
+  return held === 'encrypted';
 }
 
 async function findHeld(store: ObjectStore): Promise<'nothing' | 'plain' | 'encrypted' | 'encrypted log'> {

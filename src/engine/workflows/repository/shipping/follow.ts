@@ -2,8 +2,10 @@ import { CorruptDataError, InspectorError, RefusedError, UnreachableError, Unrea
 import { HostError } from '../../../sites/host.ts';
 import { isTransient, unlessFailed } from '../../../live/failures.ts';
 import { sleep } from '../../../system/wait.ts';
+import { readCatalog } from '../catalog.ts';
 import { describeClock } from '../checked-clock.ts';
-import { checkEncryptionChoice } from '../encryption-choice.ts';
+import { checkEncryptionChoice, findRecordedRecipients } from '../encryption-choice.ts';
+import { encryptTo } from '../encryption.ts';
 import { isFuture } from '../history/types.ts';
 import { Lease, RENEW_MS } from '../lease.ts';
 import { lookForOmission } from '../omission.ts';
@@ -183,9 +185,10 @@ export class Follower {
     }
   }
 
-  /** It comes before anything is stored. Later, neither of these is a reason to stop a backup. @throws {RefusedError} */
+  /** It comes before anything is stored. Later, none of these is a reason to stop a backup. @throws {RefusedError} */
   private async checkStart(cluster: WatchedCluster): Promise<void> {
-    await checkEncryptionChoice(this.store, cluster.kind, this.options.recipients);
+    const inheritsKeys = await checkEncryptionChoice(this.store, cluster.kind, this.options.recipients);
+    if (inheritsKeys) await encryptTo(findRecordedRecipients(await readCatalog(this.store)));
     const { refusal } = await lookForOmission(this.store, cluster, this.options.overrides);
     if (refusal !== null) throw refusal;
     this.mayBegin = true;
